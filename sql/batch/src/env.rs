@@ -55,6 +55,15 @@ impl GivenRows {
         self.0.push((slot, Arc::new(rows)));
     }
 
+    pub fn is_empty(&self, slot: GivenSlot) -> bool {
+        self.0.iter().any(|(known, rows)| *known == slot && rows.rows() == 0)
+    }
+
+    /// Whether any slot `is_empty`.
+    pub fn has_empty(&self) -> bool {
+        self.0.iter().any(|(_, rows)| rows.rows() == 0)
+    }
+
     pub fn get(&self, slot: GivenSlot) -> Result<Arc<RowStore>> {
         let found = self.0.iter().find(|(known, _)| *known == slot).map(|(_, rows)| rows.clone());
         found.ok_or_else(|| SqlError::internal("rows that nobody handed over"))
@@ -136,7 +145,7 @@ impl QueryEnv {
         if !self.session.writable && !sequence::is_temporary(&self.catalog, oid) {
             return Err(sequence::read_only("nextval"));
         }
-        if self.info.sequences.fetched(oid) > 0 {
+        if sequence::at_hand(&self.session.node, &self.info, &self.catalog, oid)? > 0 {
             return Ok(());
         }
         let expected = earlier_calls.min(MAX_RESERVED_VALUES);

@@ -220,6 +220,11 @@ impl SessionInfo {
         temporary_schema_of(self.pid)
     }
 
+    /// A count that changes with each effect that no rollback undoes: on a sequence, or on a session-level advisory lock.
+    pub fn lasting_effects(&self) -> u64 {
+        self.sequences.calls() + self.locks.session_calls.load(std::sync::atomic::Ordering::Relaxed)
+    }
+
     /// Waits for the sleeps and locks that functions have requested so far. Call it before sending a row that they computed.
     pub async fn settle(&self) -> crate::Result<()> {
         if self.pending_sleep.is_requested() {

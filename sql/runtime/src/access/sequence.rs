@@ -65,11 +65,21 @@ pub async fn fetch_for_row(cx: &ExecContext<'_>, eval: &EvalContext<'_>, calls: 
         }
         check_access(cx, *sequence, "nextval")?;
         let wanted = sequences.iter().filter(|call| *call == sequence).count();
-        let missing = wanted.saturating_sub(cx.info.sequences.fetched(*sequence));
+        let missing = wanted.saturating_sub(at_hand(cx.node, cx.info, eval.call.catalog, *sequence)?);
         // Boxed: most rows call no sequence, and every caller's future would be as large.
         Box::pin(fetch_in_statement(cx, eval.call.catalog, *sequence, missing)).await?;
     }
     Ok(())
+}
+
+/// How many values the session has fetched and may still give.
+pub fn at_hand(
+    node: &SqlNode,
+    info: &SessionInfo,
+    catalog: &CatalogSnapshot,
+    sequence: Oid,
+) -> Result<usize> {
+    Ok(info.sequences.fetched(sequence, node.sequences.generation(sequence_of(catalog, sequence)?)))
 }
 
 async fn fetch_in_statement(

@@ -9,7 +9,7 @@ use crate::{Result, SqlError, txn_error};
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 use txn::{
     LockEntry, LockObject, LockScope, LockSession, TableMode, Transaction, TxnDb, TxnOptions, WaitPolicy,
@@ -32,6 +32,8 @@ pub struct SessionLocks {
     /// Locks to wait for, in the order of the calls.
     wanted: Mutex<VecDeque<Advisory>>,
     must_wait: AtomicBool,
+    /// Counts the attempts to take or release a session-level lock.
+    pub(super) session_calls: AtomicU64,
     /// Whether advisory locks may be held for the transaction.
     in_transaction: AtomicBool,
     /// The transaction itself, as functions see it.
@@ -117,6 +119,7 @@ impl SessionLocks {
 
     /// Releases a session-level lock; `false`: it is not held.
     pub fn unlock(&self, lock: Advisory) -> Result<bool> {
+        self.note(lock);
         Ok(self.table()?.unlock(lock.object, lock.mode))
     }
 
@@ -141,6 +144,8 @@ impl SessionLocks {
     fn note(&self, lock: Advisory) {
         if lock.scope == LockScope::Transaction {
             self.in_transaction.store(true, Ordering::Relaxed);
+        } else {
+            self.session_calls.fetch_add(1, Ordering::Relaxed);
         }
     }
 

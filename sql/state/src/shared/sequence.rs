@@ -75,11 +75,25 @@ pub struct Sequences {
     meta_leader: Option<Arc<dyn MetaLeader>>,
     /// What a gateway has of sequences with a cache.
     borrowed: Mutex<HashMap<Oid, Arc<Mutex<VecDeque<i64>>>>>,
+    /// How often a sequence was set through this node, if ever.
+    resets: Mutex<HashMap<Oid, u64>>,
+}
+
+/// Values that a session has fetched ahead are valid while the generation of their sequence stays the same.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct SequenceGeneration {
+    state: Oid,
+    resets: u64,
 }
 
 impl Sequences {
     pub fn of_gateway(meta_leader: Arc<dyn MetaLeader>) -> Sequences {
         Sequences { meta_leader: Some(meta_leader), ..Sequences::default() }
+    }
+
+    pub fn generation(&self, sequence: &SequenceDescriptor) -> SequenceGeneration {
+        let state = sequence.state();
+        SequenceGeneration { state, resets: self.resets.lock().get(&state).copied().unwrap_or(0) }
     }
 
     /// The node that counts for a sequence, unless it is this one.
@@ -215,6 +229,18 @@ impl Sequences {
         state: SequenceState,
     ) -> Result<()> {
         check_bounds(sequence, state.last)?;
+        let stored = self.store(db, sequence, state).await;
+        // Whoever sees the new generation takes its values from the new position.
+        *self.resets.lock().entry(sequence.state()).or_default() += 1;
+        stored
+    }
+
+    async fn store(
+        &self,
+        db: &Arc<TxnDb>,
+        sequence: &SequenceDescriptor,
+        state: SequenceState,
+    ) -> Result<()> {
         if let Some(meta_leader) = self.counted_by(sequence) {
             self.discard_borrowed(sequence.state());
             return meta_leader.set_sequence(sequence, state).await;
@@ -248,6 +274,7 @@ impl Sequences {
     /// Forgets the node's values: the sequence was dropped.
     pub fn forget(&self, sequence: &SequenceDescriptor) {
         self.cached.lock().remove(&sequence.state());
+        self.resets.lock().remove(&sequence.state());
         if let Some(meta_leader) = self.counted_by(sequence) {
             self.discard_borrowed(sequence.state());
             meta_leader.forget_sequence(sequence);
