@@ -197,6 +197,7 @@ fn joined(
     let kind = match step.kind {
         StepKind::Inner => None,
         StepKind::Left => Some("Left"),
+        StepKind::Full => Some("Full"),
         StepKind::Semi => Some("Semi"),
         StepKind::Anti => Some("Anti"),
     };
@@ -205,12 +206,15 @@ fn joined(
         format!("{} {kind} Join", if has_keys { "Hash" } else { "Nested Loop" })
     });
     node.estimate = estimate(step.cost, step.rows);
-    let Some(hash) = hash else { return node.over(outer).over(inner) };
-    if let Some(condition) = &hash.shown {
-        node = node.detail(
-            if has_keys { "Hash Cond" } else { "Join Filter" },
-            query_expression(&explain.plan.catalog, cx.info, &Query::default(), condition),
-        );
+    let text = |e: &Expr| query_expression(&explain.plan.catalog, cx.info, &Query::default(), e);
+    if let Some(condition) = hash.and_then(|hash| hash.shown.as_ref()) {
+        node = node.detail(if has_keys { "Hash Cond" } else { "Join Filter" }, text(condition));
+    }
+    if let Some(filter) = &step.shown_after {
+        node = node.detail("Filter", text(filter));
+    }
+    if hash.is_none() {
+        return node.over(outer).over(inner);
     }
     let table = Node {
         estimate: inner.estimate,

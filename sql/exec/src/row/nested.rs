@@ -1,12 +1,14 @@
 //! Runs the plans of `plan::nested`. `clauses` takes a query from its joined rows to its result. `join` is the nested loop, with
-//! `hash` for its hash tables and `scan` to read one item. `subplans` evaluates subqueries, `group` collects aggregates, `window`
-//! computes window functions, `lock` locks rows, `measure` counts for EXPLAIN.
+//! `hash` and `full_join` for its hash tables and `scan` to read one item. `subplans` evaluates subqueries, `group` collects aggregates,
+//! `window` computes window functions, `lock` locks rows, `measure` counts for EXPLAIN.
 //!
 //! All rows are found before the first is returned. So a query that exceeds its budget or its memory can start over in the batch
 //! executor: it has had no effect but row locks, which it would take there too. Only a call with side effects rules that
-//! out. From the first one on, the query has no budget, and only the memory limit of its statement.
+//! out. From the first one on, the query has no budget, and only the memory limit of its statement. Once a stable function has
+//! used a sequence or a session-level lock, the query restarts only for lack of memory.
 
 mod clauses;
+mod full_join;
 mod group;
 mod hash;
 mod join;
@@ -43,6 +45,7 @@ const COMPUTED_BYTES: usize = 16 << 20;
 type Row = Vec<Datum>;
 
 /// The result of a query.
+#[derive(Default)]
 pub struct Rows {
     rows: std::vec::IntoIter<Row>,
     _held: HeldBytes,
@@ -97,6 +100,7 @@ pub async fn run(
         view: if calls == Calls::None { view } else { view.pinned() },
         calls,
         can_restart: true,
+        has_lasting_effect: false,
         without_row: Some(query),
         call: eval.call,
         cx,
@@ -121,6 +125,7 @@ pub async fn run(
             Ok(Outcome::Rows(Rows { rows: rows.into_iter(), _held: held }))
         }
         Err(Stop::TooMany) => Ok(Outcome::TooMany),
+        Err(Stop::Failed(error)) if search.has_lasting_effect => Err(error),
         Err(Stop::Failed(error)) if search.can_restart && error.is_of_data() => Ok(Outcome::Failed),
         Err(Stop::Failed(error)) if calls == Calls::Repeatable && !ends_statement(&error) => {
             Ok(Outcome::Failed)
@@ -143,6 +148,8 @@ struct Search<'s, 'c> {
     budget: f64,
     calls: Calls,
     can_restart: bool,
+    /// A function has done something that a restart would repeat.
+    has_lasting_effect: bool,
     /// Of all rows that were kept for later.
     bytes: usize,
     held: HeldBytes,
@@ -172,7 +179,11 @@ impl<'s> Search<'s, '_> {
     fn spend(&mut self, work: f64) -> Found<()> {
         self.cx.cancel.check()?;
         self.budget -= work;
-        if self.budget < 0.0 && self.can_restart { Err(Stop::TooMany) } else { Ok(()) }
+        if self.budget < 0.0 && self.can_restart && !self.has_lasting_effect {
+            Err(Stop::TooMany)
+        } else {
+            Ok(())
+        }
     }
 
     /// Returns the statement's memory by the allocator's count.

@@ -6,7 +6,7 @@
 //! subquery finds the row around it among its parameters.
 //!
 //! 1. Rewrites: `cte` inlines WITH queries, `union` makes an item of a set operation, `sets` of functions that return sets, `extremes`
-//!    turns `min` and `max` into first rows. `locking` says which subqueries may lock rows below a LIMIT.
+//!    turns `min` and `max` into first rows. `full_join` gives a FULL JOIN a query of its own. `locking` says which subqueries may lock rows below a LIMIT.
 //! 2. `from` lists items and predicates, with `semi_join` and `lift` for subqueries in WHERE and `equality` for what follows.
 //! 3. `order` searches the join orders. `step` joins one item by lookups or a hash table, `path` finds its access paths, and
 //!    `planner` has the sizes. The result is in the types of `source`.
@@ -20,6 +20,7 @@ mod equality;
 mod estimate;
 mod extremes;
 mod from;
+mod full_join;
 mod group;
 mod lift;
 mod locking;

@@ -145,7 +145,11 @@ impl Search<'_, '_> {
             let part = self.next_part(run).await?;
             self.add_to_groups(query, &mut groups, part).await?;
         } else if let Some(mut join) = run.join.take() {
-            while let Some(block) = self.next_block(&mut join).await? {
+            let is_direct =
+                query.late.is_none() && query.inner.is_empty() && self.measurements.now().is_none();
+            while let Some(block) =
+                self.next_block_beside(&mut join, is_direct.then_some(&mut groups)).await?
+            {
                 self.add_to_groups(query, &mut groups, block).await?;
             }
         }

@@ -1,4 +1,4 @@
-//! Groups and their aggregates. They take the joined rows block by block, so only what the groups retain counts as memory.
+//! Groups and their aggregates. They take the joined rows as these come, so only what the groups retain counts as memory.
 
 use super::{Found, Row, Search, Stage};
 use crate::expr::{CallContext, EvalContext};
@@ -11,6 +11,9 @@ use crate::{Result, SqlError};
 use rustc_hash::{FxHashMap, FxHashSet};
 use smallvec::SmallVec;
 
+/// The growth of the groups is counted as memory in steps of this size.
+const COUNTED_BYTES: usize = 64 << 10;
+
 pub(super) struct Groups<'p> {
     plan: &'p GroupPlan,
     /// Places in `groups`.
@@ -19,7 +22,7 @@ pub(super) struct Groups<'p> {
     /// The keys of the last row, as values and as bytes. Their memory is reused.
     values: Vec<Datum>,
     key: Vec<u8>,
-    /// Bytes that it has grown by since the last block.
+    /// Bytes that it has grown by, and that are not counted yet.
     grown: usize,
 }
 
@@ -50,14 +53,20 @@ impl Search<'_, '_> {
         if !query.inner.is_empty() {
             self.eval_subplans(&query.inner, &mut rows).await?;
         }
-        self.spend((rows.len() * groups.plan.sets.as_ref().map_or(1, Vec::len)) as f64 * ROW)?;
         let (since, before) = (self.measurements.now(), self.allocated());
-        for row in &rows {
-            groups.add(row, self.call)?;
-            self.check_growth(before)?;
-        }
+        rows.iter().try_for_each(|row| self.add_to_group(groups, row, before))?;
         self.measurements.add(query, Stage::Groups, since, 0);
-        self.hold_bytes(std::mem::take(&mut groups.grown))
+        Ok(())
+    }
+
+    /// `before`: the statement's memory before the row's block.
+    pub(super) fn add_to_group(&mut self, groups: &mut Groups<'_>, row: &Row, before: usize) -> Found<()> {
+        self.budget -= groups.plan.sets.as_ref().map_or(1, Vec::len) as f64 * ROW;
+        groups.add(row, self.call)?;
+        if groups.grown >= COUNTED_BYTES {
+            self.hold_bytes(std::mem::take(&mut groups.grown))?;
+        }
+        self.check_growth(before)
     }
 
     /// Returns a row for each group. `first` is what the rows of the query begin with.
@@ -67,6 +76,7 @@ impl Search<'_, '_> {
         groups: Groups<'_>,
         first: &Row,
     ) -> Found<Vec<Row>> {
+        self.hold_bytes(groups.grown)?;
         let (since, mut none) = (self.measurements.now(), vec![]);
         if groups.groups.is_empty() && (groups.plan.keys.is_empty() || groups.plan.sets.is_some()) {
             none.clone_from(first);

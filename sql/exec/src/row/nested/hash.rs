@@ -45,8 +45,26 @@ impl Search<'_, '_> {
         Ok(Some((Scan::of_tuples(found.unwrap_or_default()), hash.filter.as_ref())))
     }
 
-    async fn build(&mut self, hash: &HashJoin, mut row: Row) -> Found<Buckets> {
-        let (table, mut buckets) = (&*hash.table, Buckets::default());
+    async fn build(&mut self, hash: &HashJoin, row: Row) -> Found<Buckets> {
+        let mut buckets = Buckets::default();
+        self.read_build_side(hash, row, |search, tuple, key| {
+            let Some(key) = key else { return Ok(()) };
+            search.hold(std::slice::from_ref(&tuple))?;
+            Arc::make_mut(buckets.entry(key).or_default()).push(tuple);
+            search.spend(ROW)
+        })
+        .await?;
+        Ok(buckets)
+    }
+
+    /// Calls `add` for each row of the hashed item that passes its filter, with the row's `key`.
+    pub(super) async fn read_build_side(
+        &mut self,
+        hash: &HashJoin,
+        mut row: Row,
+        mut add: impl FnMut(&mut Self, Tuple, Option<Vec<u8>>) -> Found<()>,
+    ) -> Found<()> {
+        let table = &*hash.table;
         let mut scan = self.open_measured(table, &row, u64::MAX).await?;
         let mut since = self.measurements.now();
         while let Some(tuple) = self.next_tuple(&mut scan, table, &mut row).await? {
@@ -54,18 +72,17 @@ impl Search<'_, '_> {
             let passes = self.passes(table.filter.as_ref(), &row)?;
             self.count_read(table, since, &row, Some(passes));
             since = self.measurements.now();
-            if passes && let Some(key) = self.key(&hash.inner, &row)? {
-                self.hold(std::slice::from_ref(&tuple))?;
-                self.spend(ROW)?;
-                Arc::make_mut(buckets.entry(key).or_default()).push(tuple);
+            if passes {
+                let key = self.key(&hash.inner, &row)?;
+                add(self, tuple, key)?;
             }
         }
         self.count_read(table, since, &row, None);
-        Ok(buckets)
+        Ok(())
     }
 
     /// `None`: a value is null, and equals nothing.
-    fn key(&self, values: &[(Compiled, Oid)], row: &Row) -> Result<Option<Vec<u8>>> {
+    pub(super) fn key(&self, values: &[(Compiled, Oid)], row: &Row) -> Result<Option<Vec<u8>>> {
         let mut key = vec![];
         for (value, ty) in values {
             let value = value.eval(&self.over(row), &[])?;

@@ -1,6 +1,8 @@
 //! The nested loop: each item of FROM is read for the rows of the items before it, a block at a time. Later items use up their
 //! rows first, so the order of the first item is kept, and no item is read much further than the rows that are wanted need.
 
+use super::full_join::FullJoin;
+use super::group::Groups;
 use super::scan::{Scan, Tuple};
 use super::{Found, Row, Search, Stage};
 use crate::expr::Compiled;
@@ -29,6 +31,31 @@ struct Level<'p> {
     /// Rows of the steps before it.
     outer: VecDeque<Row>,
     probe: Option<Probe<'p>>,
+    /// Of a full join, until it has given its last row.
+    full: Option<Box<FullJoin>>,
+}
+
+/// Takes one block of a step's rows.
+pub(super) struct Output<'o, 'g> {
+    target: Target<'o, 'g>,
+    rows: u64,
+    max_rows: u64,
+    /// The statement's memory before the block.
+    allocated: usize,
+}
+
+enum Target<'o, 'g> {
+    Level(&'o mut VecDeque<Row>),
+    /// They read each row where it lies, so it is not copied.
+    Groups(&'o mut Groups<'g>),
+}
+
+impl Output<'_, '_> {
+    pub(super) fn is_full(&self, allocated: usize) -> bool {
+        let is_large =
+            || allocated >= self.allocated + MAX_BLOCK_BYTES && matches!(self.target, Target::Level(_));
+        self.rows >= self.max_rows || (self.rows > 0 && is_large())
+    }
 }
 
 /// One row that is being joined. Each candidate overwrites the item's places in it.
@@ -47,19 +74,35 @@ impl<'p> Join<'p> {
         let mut levels: Vec<Level<'p>> = (0..=query.steps.len()).map(|_| Level::default()).collect();
         if let Some(mut row) = first {
             row.resize(query.width, Datum::Null);
+            if let Some(at) = query.steps.iter().position(|step| step.kind == StepKind::Full) {
+                levels[at].full = Some(Box::new(FullJoin::new(row.clone())));
+            }
             levels[0].outer.push_back(row);
         }
         Join { query, levels, wanted: wanted.max(1) }
     }
 
     fn last_with_rows(&self) -> Option<usize> {
-        self.levels.iter().rposition(|level| level.probe.is_some() || !level.outer.is_empty())
+        let last = self.levels.iter().rposition(|level| level.probe.is_some() || !level.outer.is_empty());
+        last.or_else(|| self.levels.iter().position(|level| level.full.is_some()))
     }
 }
 
 impl Search<'_, '_> {
     /// Some more joined rows that pass all predicates; `None` at the end.
-    pub(super) async fn next_block(&mut self, join: &mut Join<'_>) -> Found<Option<Vec<Row>>> {
+    pub(super) fn next_block(
+        &mut self,
+        join: &mut Join<'_>,
+    ) -> impl Future<Output = Found<Option<Vec<Row>>>> {
+        self.next_block_beside(join, None)
+    }
+
+    /// The same, but the last step adds its rows to `groups`, if there are any.
+    pub(super) async fn next_block_beside(
+        &mut self,
+        join: &mut Join<'_>,
+        mut groups: Option<&mut Groups<'_>>,
+    ) -> Found<Option<Vec<Row>>> {
         while let Some(at) = join.last_with_rows() {
             let (before, after) = join.levels.split_at_mut(at + 1);
             let (level, wanted, since) = (&mut before[at], join.wanted, self.measurements.now());
@@ -73,12 +116,24 @@ impl Search<'_, '_> {
                 }
                 return Ok(Some(rows));
             };
-            self.advance(step, level, wanted, &mut next.outer).await?;
+            let target = match groups.as_deref_mut().filter(|_| at + 1 == join.query.steps.len()) {
+                Some(groups) => Target::Groups(groups),
+                None => Target::Level(&mut next.outer),
+            };
+            let mut out =
+                Output { target, rows: 0, max_rows: wanted.min(MAX_BLOCK), allocated: self.allocated() };
+            match step.kind {
+                StepKind::Full => {
+                    Box::pin(self.advance_full(step, &mut level.full, &mut level.outer, &mut out)).await?
+                }
+                _ => self.advance(step, level, wanted, &mut out).await?,
+            }
+            let rows = out.rows;
             self.measurements.add(step, Stage::Join, since, next.outer.len());
             self.measurements.sample(step, Stage::Join, next.outer.iter().cloned());
-            if next.outer.is_empty() {
+            if rows == 0 {
                 join.wanted = wanted.saturating_mul(2);
-            } else if next.outer.len() as u64 == MAX_BLOCK {
+            } else if rows >= MAX_BLOCK {
                 yield_on_network_thread().await;
             }
         }
@@ -91,10 +146,9 @@ impl Search<'_, '_> {
         step: &'p JoinStep,
         level: &mut Level<'p>,
         wanted: u64,
-        out: &mut VecDeque<Row>,
+        out: &mut Output<'_, '_>,
     ) -> Found<()> {
-        let full = self.allocated() + MAX_BLOCK_BYTES;
-        while (out.len() as u64) < wanted.min(MAX_BLOCK) && (out.is_empty() || self.allocated() < full) {
+        while !out.is_full(self.allocated()) {
             let Some(probe) = &mut level.probe else {
                 let Some(row) = level.outer.pop_front() else { break };
                 let hashed = self.probe_hash(step, &row).await?;
@@ -128,7 +182,7 @@ impl Search<'_, '_> {
                     level.probe.take().filter(|_| matches!(step.kind, StepKind::Left | StepKind::Anti))
                 {
                     clear(&step.table, &mut row);
-                    self.emit(step, row, out)?;
+                    self.emit_last(step, row, out)?;
                 }
                 continue;
             };
@@ -141,11 +195,11 @@ impl Search<'_, '_> {
                 continue;
             }
             probe.has_matched = true;
-            let row = match step.kind == StepKind::Semi || probe.scan.is_at_end() {
-                true => level.probe.take().map_or_else(Vec::new, |probe| probe.row),
-                false => take_item(&step.table, &mut probe.row),
-            };
-            self.emit(step, row, out)?;
+            if step.kind != StepKind::Semi && !probe.scan.is_at_end() {
+                self.emit(step, &mut probe.row, out)?;
+            } else if let Some(probe) = level.probe.take() {
+                self.emit_last(step, probe.row, out)?;
+            }
         }
         Ok(())
     }
@@ -184,9 +238,29 @@ impl Search<'_, '_> {
         self.measurements.note(table, Stage::Read, |read| read.removed += u64::from(passes == Some(false)));
     }
 
-    fn emit(&mut self, step: &JoinStep, row: Row, out: &mut VecDeque<Row>) -> Found<()> {
-        if self.passes(step.after.as_ref(), &row)? {
-            out.push_back(row);
+    /// Passes on a row that gets further rows of the item.
+    pub(super) fn emit(&mut self, step: &JoinStep, row: &mut Row, out: &mut Output<'_, '_>) -> Found<()> {
+        self.emit_by(step, row, out, |row| take_item(&step.table, row))
+    }
+
+    pub(super) fn emit_last(&mut self, step: &JoinStep, mut row: Row, out: &mut Output<'_, '_>) -> Found<()> {
+        self.emit_by(step, &mut row, out, std::mem::take)
+    }
+
+    #[inline]
+    fn emit_by(
+        &mut self,
+        step: &JoinStep,
+        row: &mut Row,
+        out: &mut Output<'_, '_>,
+        take: impl FnOnce(&mut Row) -> Row,
+    ) -> Found<()> {
+        if self.passes(step.after.as_ref(), row)? {
+            out.rows += 1;
+            match &mut out.target {
+                Target::Level(rows) => rows.push_back(take(row)),
+                Target::Groups(groups) => self.add_to_group(groups, row, out.allocated)?,
+            }
         }
         self.spend(ROW)
     }

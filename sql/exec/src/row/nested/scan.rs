@@ -214,14 +214,14 @@ impl Search<'_, '_> {
     }
 
     async fn functions(&mut self, calls: &[SetFunction], ordinality: bool, row: &Row) -> Found<SideBySide> {
-        let (mut rows, eval, runner) = (SideBySide::new(ordinality), self.over(row), self.cx.runner);
+        let (mut rows, eval) = (SideBySide::new(ordinality), self.over(row));
         for call in calls {
             let Some((function, types, args)) = call.user_call(&eval)? else {
                 rows.start(call, &eval, &[])?;
                 continue;
             };
             self.spend(CALL)?;
-            let results = runner.call_function(function, types, args, self.cx).await?;
+            let results = self.results_of(function, types, args).await?;
             rows.add_results(call, results, &eval)?;
         }
         Ok(rows)

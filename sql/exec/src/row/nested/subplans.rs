@@ -2,6 +2,7 @@
 
 use super::{Found, MAX_BYTES, Row, Search, Stage, Stop};
 use crate::functions::aggregate::nest;
+use crate::functions::set;
 use crate::plan::cost::{CALL, ROW};
 use crate::plan::{CallPlan, Calls, InnerQuery, NestedQuery, NestedSubPlan, Question, SubPlanKind, hash_key};
 use crate::types::{Datum, opaque};
@@ -106,9 +107,21 @@ impl Search<'_, '_> {
         self.spend(CALL)?;
         let args = call.args.iter().map(|arg| arg.eval(&self.over(row), &[])).collect::<Result<Vec<_>>>()?;
         self.can_restart = self.calls != Calls::WithSideEffects;
-        let runner = self.cx.runner;
-        let result = runner.call_function(call.function, &call.types, args, self.cx).await?.next();
+        let result = self.results_of(call.function, &call.types, args).await?.next();
         Ok(result.transpose()?.unwrap_or(Datum::Null))
+    }
+
+    /// Calls a user-defined function. Whatever it is declared as, it may have an effect that a restart would repeat.
+    pub(super) async fn results_of(
+        &mut self,
+        function: Oid,
+        types: &[Oid],
+        args: Vec<Datum>,
+    ) -> Result<set::Rows> {
+        let (runner, before) = (self.cx.runner, self.cx.info.lasting_effects());
+        let results = runner.call_function(function, types, args, self.cx).await;
+        self.has_lasting_effect |= self.cx.info.lasting_effects() != before;
+        results
     }
 
     /// Whether a row passes the volatile predicates of its query.

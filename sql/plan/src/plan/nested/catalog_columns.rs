@@ -10,16 +10,17 @@ pub(super) fn settle_system_columns(query: &mut Query, open: &mut [Open]) -> Res
     struct Catalog {
         range: FromIndex,
         relation: Oid,
-        /// A column that every row has, of a LEFT JOIN: null where there is no row.
+        /// A column that every row has, of an outer join: null where there is no row.
         null_marker: Option<(i16, TypeRef)>,
     }
+    let is_full = open.iter().any(|(_, kind, _)| *kind == ItemKind::Full);
     let catalogs = open.iter().filter_map(|(range, kind, _)| {
         let entry = query.ranges.get(range.0 as usize)?;
         let FromKind::Virtual(relation) = entry.kind else { return None };
         let oid = || entry.columns.iter().find(|column| column.name == "oid");
-        let null_marker = match kind {
-            ItemKind::Optional => Some(oid().map(|column| (column.number, column.ty))?),
-            ItemKind::Inner | ItemKind::Semi | ItemKind::FirstMatch | ItemKind::Anti => None,
+        let null_marker = match is_full || *kind == ItemKind::Optional {
+            true => Some(oid().map(|column| (column.number, column.ty))?),
+            false => None,
         };
         Some(Catalog { range: *range, relation, null_marker })
     });

@@ -3,6 +3,7 @@
 use super::calls::{has_call, is_indexed, is_pinned};
 use super::catalog_columns::settle_system_columns;
 use super::equality::derived;
+use super::full_join::{has_full_join, isolate};
 use super::lift::{guard, lift, subjects};
 use super::semi_join::semi_join;
 use super::{all_of, has_subplan, parameter};
@@ -45,6 +46,8 @@ pub(super) enum ItemKind {
     Inner,
     /// The right side of a LEFT JOIN.
     Optional,
+    /// The right side of a FULL JOIN. The only other item is its left side, and WHERE counts as reading both.
+    Full,
     /// The inner side of a semi-join by equalities. It may be read first: then each of its distinct rows counts once.
     Semi,
     /// The inner side of any other semi-join, and that of an anti-join. They follow the items that their conditions read.
@@ -103,12 +106,14 @@ impl Join {
             Join { items, predicates: vec![], gate: None, late: None, width, leader: None, sample: None };
         let filter = query.filter.take();
         let conjuncts = filter.iter().flat_map(conjuncts_of).cloned();
+        let is_full = join.is_full();
         let (late, plain): (Vec<Expr>, Vec<Expr>) =
             conjuncts.partition(|e| has_subplan(e) && !join.has_index_for(e, catalog));
         if late.iter().any(|e| join.is_equijoin_by_call(e)) {
             return Ok(None);
         }
-        let implied = derived(&plain.iter().collect::<Vec<_>>(), &|place| join.item_of(place), catalog);
+        let premises: Vec<&Expr> = plain.iter().filter(|_| !is_full).collect();
+        let implied = derived(&premises, &|place| join.item_of(place), catalog);
         implied.iter().for_each(|predicate| join.add_references(predicate));
         let (gate, plain): (Vec<Expr>, Vec<Expr>) = plain.into_iter().partition(|e| join.items_of(e) == 0);
         (join.gate, join.late) = (all_of(gate), all_of(late));
@@ -118,20 +123,24 @@ impl Join {
             .enumerate()
             .flat_map(|(at, open)| open.2.into_iter().map(move |e| (e, Some(at), false)));
         for (expr, on, is_derived) in written.chain(implied.into_iter().map(|e| (e, None, true))).chain(ons) {
-            let items = join.items_of(&expr);
+            let items = if is_full { 0b11 } else { join.items_of(&expr) };
             let is_outer = |e: &Expr| matches!(e.kind, ExprKind::Param(n) if (params..given).contains(&(usize::from(n) - 1)));
             let own = on.map_or(items, |at| items | 1 << at);
             let is_local = own.count_ones() == 1 && !rewrite::any(&expr, &is_outer);
             join.predicates.push(Predicate { expr, items, on, is_derived, is_local });
         }
         for at in 0..join.items.len() {
-            let of_on =
-                join.predicates.iter().filter(|it| it.on == Some(at)).fold(0, |all, it| all | it.items);
+            let of_on = join.predicates.iter().filter(|it| it.on == Some(at));
+            let of_on = of_on.fold(Items::from(is_full), |all, it| all | it.items);
             let lateral = join.items[at].reads.iter().filter_map(|place| join.item_of(*place));
             join.items[at].needs = lateral.fold(of_on, |all, other| all | 1 << other) & !(1 << at);
         }
         join.leader = join.leader_of(query, catalog);
         Ok(Some(join))
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        self.items.last().is_some_and(|item| item.kind == ItemKind::Full)
     }
 
     fn add_references(&mut self, predicate: &Expr) {
@@ -209,6 +218,10 @@ fn flatten(query: &mut Query, catalog: &CatalogSnapshot) -> Result<Option<Vec<Op
         expand_joins(query)?;
     }
     reduce_outer_joins(query);
+    if !query.locking.is_empty() && has_full_join(query) {
+        return Ok(None);
+    }
+    let is_full = isolate(query)?;
     // The range of the new subquery is the next one.
     loop {
         let next = FromItem::Range(FromIndex(query.ranges.len() as u32));
@@ -222,7 +235,7 @@ fn flatten(query: &mut Query, catalog: &CatalogSnapshot) -> Result<Option<Vec<Op
     }
     conjuncts.extend(query.filter.iter().flat_map(conjuncts_of).cloned());
     guards_first(&mut conjuncts);
-    let mut filter = vec![];
+    let mut filter = if is_full { std::mem::take(&mut conjuncts) } else { vec![] };
     for conjunct in conjuncts {
         let range = FromIndex(query.ranges.len() as u32);
         match semi_join(&conjunct, query, &open, catalog)? {
@@ -237,7 +250,9 @@ fn flatten(query: &mut Query, catalog: &CatalogSnapshot) -> Result<Option<Vec<Op
         }
     }
     let pinned: Vec<Expr> = filter.extract_if(.., |e| is_pinned(e, catalog)).collect();
-    lift_subqueries(query, &mut open, &mut filter, catalog)?;
+    if !is_full {
+        lift_subqueries(query, &mut open, &mut filter, catalog)?;
+    }
     filter.extend(pinned);
     query.filter = all_of(filter);
     let fits = |(range, _, on): &Open| is_read_here(query, *range) && !on.iter().any(has_subplan);
@@ -270,9 +285,10 @@ fn collect(item: FromItem, open: &mut Vec<Open>, conjuncts: &mut Vec<Expr>) -> b
             conjuncts.extend(on);
             fit
         }
-        (JoinKind::Left, FromItem::Range(range)) => {
+        (JoinKind::Left | JoinKind::Full, FromItem::Range(range)) => {
             let fits = collect(*left, open, conjuncts);
-            open.push((range, ItemKind::Optional, on.collect()));
+            let kind = if kind == JoinKind::Full { ItemKind::Full } else { ItemKind::Optional };
+            open.push((range, kind, on.collect()));
             fits
         }
         _ => false,

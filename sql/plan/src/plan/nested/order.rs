@@ -93,13 +93,14 @@ impl Search<'_> {
 
     /// The plans with one more item.
     fn extend(&self, steps: &mut Steps<'_>, plan: &Partial, at: usize) -> Result<Option<Vec<Partial>>> {
-        let (keys, end) = if plan.many { (vec![], 0) } else { self.leading_keys(plan.bound, at) };
+        let is_full = self.join.is_full();
+        let (keys, end) = if plan.many || is_full { (vec![], 0) } else { self.leading_keys(plan.bound, at) };
         let rows = self.demand.rows.filter(|_| !plan.many && self.first_rows.is_some());
         let Some((joined, sorted)) = steps.lookup(at, plan.bound, &keys, rows)? else { return Ok(None) };
         let sorted = sorted.filter(|_| self.first_rows.is_some()).map(|path| joined.by(path));
         let mut found = vec![];
         for mut joined in std::iter::once(joined).chain(sorted) {
-            let is_single = joined.path.is_single || joined.first_match;
+            let is_single = !is_full && (joined.path.is_single || joined.first_match);
             let leads = !plan.many && !is_single;
             let presorted = match leads {
                 true => keys.get(joined.path.presorted).copied().unwrap_or(end),
@@ -114,7 +115,11 @@ impl Search<'_> {
                 continue;
             }
             let mut cost = self.by_lookups(plan, &joined);
-            if !gives_order && let Some(hashed) = self.by_hash(steps, plan, &joined, cost)? {
+            let mut rows = (plan.rows * joined.rows_per_row(self.join)).max(1.0);
+            if self.join.items[at].kind == ItemKind::Full {
+                let Some(full) = self.by_full_join(steps, plan, &joined)? else { return Ok(None) };
+                (cost, rows, joined.is_hashed) = (full.0, rows.max(full.1), true);
+            } else if !gives_order && let Some(hashed) = self.by_hash(steps, plan, &joined, cost)? {
                 (cost, joined.is_hashed) = (hashed, true);
             }
             if gives_order && presorted < self.query.order_by.len() {
@@ -123,7 +128,6 @@ impl Search<'_> {
             let is_early = self.join.items[..at].iter().zip(0..).any(|(item, other)| {
                 plan.bound & 1 << other == 0 && item.kind == ItemKind::Inner && !is_single
             });
-            let rows = (plan.rows * joined.rows_per_row(self.join)).max(1.0);
             (joined.rows, joined.cost) = (rows, cost);
             found.push(Partial {
                 bound: plan.bound | 1 << at,
@@ -163,6 +167,22 @@ impl Search<'_> {
         let each = ROW + candidates + joined.rows_per_row(self.join) * ROW;
         let cost = Cost { once: plan.cost.once + build, run: plan.cost.run + plan.rows * each, ..plan.cost };
         Ok((self.cost_of(cost) < lookups).then_some(cost))
+    }
+
+    /// The cost of a full join, and the rows of its right side. `None`: that needs the batch executor.
+    fn by_full_join(
+        &self,
+        steps: &mut Steps<'_>,
+        plan: &Partial,
+        joined: &Joined,
+    ) -> Result<Option<(Cost, f64)>> {
+        let (Some((build, candidates)), Some(right)) = (steps.hash_table(joined)?, steps.whole(joined)?)
+        else {
+            return Ok(None);
+        };
+        let (each, rows) = (ROW + candidates + joined.rows_per_row(self.join) * ROW, right.table.rows);
+        let (startup, run) = (plan.cost.startup + build, plan.cost.run + plan.rows * each + rows);
+        Ok(Some((Cost { startup, run, ..plan.cost }, rows)))
     }
 
     /// An incremental sort reads all rows that equal the last wanted one in the sorted keys.

@@ -20,6 +20,7 @@ pub struct JoinStep {
     pub kind: StepKind,
     /// Predicates of WHERE that read an optional item, and no later one.
     pub after: Option<Compiled>,
+    pub shown_after: Option<Box<Expr>>,
     pub lock: Option<RowLock>,
     /// In a query that locks rows: all that a match has to meet, for a row that has changed since.
     pub recheck: Option<Compiled>,
@@ -33,6 +34,8 @@ pub enum StepKind {
     Inner,
     /// A row without a match gets nulls for the item's columns.
     Left,
+    /// So does a row of the item without a match for the other columns. It has a `hash`, and is the second of two steps.
+    Full,
     /// One match is enough.
     Semi,
     /// Only the rows without a match go on.

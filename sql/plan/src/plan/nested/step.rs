@@ -40,7 +40,7 @@ impl Joined {
     pub(super) fn rows_per_row(&self, join: &Join) -> f64 {
         let rows = self.path.table.rows;
         match join.items[self.at].kind {
-            ItemKind::Optional => rows.max(1.0) * AFTER.powi(self.after.len() as i32),
+            ItemKind::Optional | ItemKind::Full => rows.max(1.0) * AFTER.powi(self.after.len() as i32),
             ItemKind::Anti => AFTER,
             _ if self.first_match => rows.min(1.0),
             _ => rows,
@@ -92,13 +92,13 @@ impl<'s> Steps<'s> {
         let positions =
             |test: &dyn Fn(&Predicate) -> bool| (0..all.len()).filter(|at| test(&all[*at])).collect();
         let (predicates, after): (Rc<[usize]>, Rc<[usize]>) = match kind {
-            ItemKind::Optional | ItemKind::FirstMatch | ItemKind::Anti => {
+            ItemKind::Optional | ItemKind::Full | ItemKind::FirstMatch | ItemKind::Anti => {
                 (positions(&|it| it.on == Some(at)), positions(&is_due))
             }
             ItemKind::Inner | ItemKind::Semi => (positions(&is_due), Rc::default()),
         };
         let first_match = match kind {
-            ItemKind::Inner | ItemKind::Optional => false,
+            ItemKind::Inner | ItemKind::Optional | ItemKind::Full => false,
             ItemKind::Semi => all.iter().all(|it| !is_own(it) || it.is_derived || is_due(it)),
             ItemKind::FirstMatch | ItemKind::Anti => true,
         };
@@ -144,7 +144,7 @@ impl<'s> Steps<'s> {
     }
 
     /// The item under its local predicates.
-    fn whole(&mut self, joined: &Joined) -> Result<Option<Rc<Path>>> {
+    pub(super) fn whole(&mut self, joined: &Joined) -> Result<Option<Rc<Path>>> {
         let local =
             joined.predicates.iter().copied().filter(|at| self.join.predicates[*at].is_local).collect();
         let distinct = self.join.items[joined.at].kind == ItemKind::Semi && !joined.first_match;
@@ -155,7 +155,9 @@ impl<'s> Steps<'s> {
     pub(super) fn hash_table(&mut self, joined: &Joined) -> Result<Option<(f64, f64)>> {
         let is_keyed =
             matches!(&joined.path.table.source, NestedSource::Catalog(read) if !read.keys.is_empty());
-        if is_keyed || !self.is_constant(&self.join.items[joined.at]) {
+        let item = &self.join.items[joined.at];
+        // A full join builds its table for each run.
+        if item.kind != ItemKind::Full && (is_keyed || !self.is_constant(item)) {
             return Ok(None);
         }
         let Some(whole) = self.whole(joined)? else { return Ok(None) };
@@ -214,16 +216,19 @@ impl<'s> Steps<'s> {
         let hash = if joined.is_hashed || may_switch { self.hash_join(joined)? } else { None };
         let compiled = |e: Option<Expr>| e.as_ref().map(constant).transpose();
         let locks = self.join.items.iter().any(|item| item.lock.is_some());
+        let after = self.all(joined.after.iter().copied());
         let step = JoinStep {
             table: joined.path.table.clone(),
             hash,
             kind: match item.kind {
                 ItemKind::Optional => StepKind::Left,
+                ItemKind::Full => StepKind::Full,
                 ItemKind::Anti => StepKind::Anti,
                 _ if joined.first_match => StepKind::Semi,
                 _ => StepKind::Inner,
             },
-            after: compiled(self.all(joined.after.iter().copied()))?,
+            after: after.as_ref().map(constant).transpose()?,
+            shown_after: after.map(Box::new),
             lock: item.lock,
             recheck: compiled(self.all(joined.predicates.iter().copied().filter(|_| locks)))?,
             rows: joined.rows,
