@@ -10,7 +10,7 @@ use crate::functions::set;
 use crate::ir::Query;
 use crate::plan::{
     CallPlan, Calls, FunctionScan, NestedPlan, Plan, QueryPlan, RowPart, RowRun, Sizes, StableCalls,
-    mixed_plan,
+    has_empty_input, mixed_plan,
 };
 use crate::row::nested::{self, Measurements, Outcome, Rows, ends_statement};
 use crate::statistics::Size;
@@ -235,6 +235,12 @@ async fn start(
         let mut rows = SideBySide::new(scan.ordinality);
         rows.add_results(&scan.function, results_of(&scan.call, eval, cx).await?, &eval)?;
         return Ok(QueryState::Results(Box::new((scan.clone(), Mutex::new(rows))), 0));
+    }
+    if given.has_empty()
+        && cx.instrument().is_none()
+        && has_empty_input(&query.query, &plan.catalog, &|slot| given.is_empty(slot))
+    {
+        return Ok(QueryState::Found(Rows::default(), 0));
     }
     let since = cx.now_if_measured();
     let run = match cx.instrument().map(|instrument| instrument.sample) {

@@ -18,7 +18,8 @@
 //! - `key_subquery`, `order`, `predicate`, `window`, `frame`, `grouping`, `explain`: what both executors go by.
 //! - `inner`, `body`: plans of the statements in functions. `prepared`: EXECUTE.
 //! - `modify`: INSERT, UPDATE, DELETE with defaults, checks, foreign keys and triggers compiled in.
-//! - `modifying_cte`: data-modifying CTEs. `rewritten`: what rules make of a statement. `tables`: the tables a statement uses, and their locks.
+//! - `modifying_cte`: data-modifying CTEs. `empty_input`: queries over their empty results.
+//!   `rewritten`: what rules make of a statement. `tables`: the tables a statement uses, and their locks.
 //! - `call`: a user-defined function, called by a statement of its own; `function_scan`: the same in FROM.
 //! - `cursor`: queries whose rows know their places.
 //! - `cost_class`: what takes long though it touches few rows. `follower_safe`: what another node can run. `outline`: a plan in one line.
@@ -39,6 +40,7 @@ mod cursor;
 mod custom;
 pub mod decorrelate;
 mod distance_scan;
+mod empty_input;
 pub mod explain;
 mod follower_safe;
 mod footprint;
@@ -91,6 +93,7 @@ pub use cost_class::CostClass;
 pub use cursor::prepare_cursor;
 pub use custom::with_values;
 pub use distance_scan::DistanceScan;
+pub use empty_input::has_empty_input;
 pub use explain::scan::{Shown, nearest_scan, scan};
 pub use follower_safe::{FollowerSafe, is_follower_safe_expr};
 pub use footprint::Footprint;
