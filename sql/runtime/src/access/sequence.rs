@@ -21,16 +21,26 @@ pub fn lock_object(sequence: &SequenceDescriptor) -> LockObject {
     LockObject::Table { database: sequence.database.0, table: sequence.oid.0 }
 }
 
-/// Locks a sequence of `catalog` for counting, and returns its newest definition, at every isolation level: ALTER SEQUENCE
-/// moves the count to a new row, and the old row would give the same values again.
+/// Locks a sequence of `catalog` for counting, and returns its `newest` definition.
 async fn lock<'c>(
     node: &SqlNode,
     info: &SessionInfo,
     catalog: &CatalogSnapshot,
     known: &'c SequenceDescriptor,
 ) -> Result<Cow<'c, SequenceDescriptor>> {
+    info.locks.lock_sequence(lock_object(known), TableMode::RowExclusive, info.lock_timeout()).await?;
+    newest(node, info, catalog, known)
+}
+
+/// The definition that counts, at every isolation level: ALTER SEQUENCE moves the count to a new row, and the old row would give
+/// the same values again.
+fn newest<'c>(
+    node: &SqlNode,
+    info: &SessionInfo,
+    catalog: &CatalogSnapshot,
+    known: &'c SequenceDescriptor,
+) -> Result<Cow<'c, SequenceDescriptor>> {
     let object = lock_object(known);
-    info.locks.lock_sequence(object, TableMode::RowExclusive, info.lock_timeout()).await?;
     if node.catalog.last_published() <= catalog.version.0 || info.locks.table()?.holds(object, ALTER_MODE) {
         return Ok(Cow::Borrowed(known));
     }
@@ -79,7 +89,8 @@ pub fn at_hand(
     catalog: &CatalogSnapshot,
     sequence: Oid,
 ) -> Result<usize> {
-    Ok(info.sequences.fetched(sequence, node.sequences.generation(sequence_of(catalog, sequence)?)))
+    let descriptor = newest(node, info, catalog, sequence_of(catalog, sequence)?)?;
+    Ok(info.sequences.fetched(sequence, node.sequences.generation(&descriptor)))
 }
 
 async fn fetch_in_statement(
