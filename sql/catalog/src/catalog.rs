@@ -85,7 +85,7 @@ use crate::registry::{RangeRow, Registry, extension};
 use crate::types::TypeRef;
 use rustc_hash::FxHasher;
 use std::hash::BuildHasherDefault;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use storage::Ts;
 
 /// The name prefix of temporary schemas.
@@ -105,6 +105,8 @@ pub struct CatalogSnapshot {
     pub local_version: u32,
     pub database: Oid,
     objects: HashedMap<Oid, Arc<Descriptor>>,
+    /// The same by OID, from the first scan on. A walk through the map would miss the processor's cache at every step.
+    sorted: Arc<OnceLock<Vec<Arc<Descriptor>>>>,
     /// (schema, relation name) -> relation (tables, indexes, sequences, views, composite types share a
     /// name space).
     relations: OrderedMap<(Oid, String), Oid>,
@@ -112,8 +114,8 @@ pub struct CatalogSnapshot {
     types: OrderedMap<(Oid, String), Oid>,
     /// Array type -> its element type, for types that are not built in.
     arrays: HashedMap<Oid, Oid>,
-    /// Functions of a name, whatever their arguments.
-    functions: OrderedMap<(Oid, String), Vec<Oid>>,
+    /// By schema, name and OID.
+    functions: OrderedSet<(Oid, String, Oid)>,
     collations: OrderedMap<(Oid, String), Oid>,
     /// Operators by name and OID, whatever their schemas and operands.
     operators: OrderedSet<(String, Oid)>,
@@ -132,11 +134,11 @@ pub struct CatalogSnapshot {
     /// Built-in object -> the record of its changes.
     builtins: HashedMap<(BuiltinClass, Oid), Oid>,
     /// Table -> its indexes, in creation (OID) order.
-    indexes: OrderedMap<Oid, Vec<Oid>>,
+    indexes: HashedMap<Oid, Vec<Oid>>,
     /// Referenced table -> tables with a foreign key to it.
-    referenced_by: OrderedMap<Oid, Vec<Oid>>,
+    referenced_by: HashedMap<Oid, Vec<Oid>>,
     /// Table -> its partitions, or the tables that inherit from it, in creation (OID) order. No list is empty.
-    children: OrderedMap<Oid, Vec<Oid>>,
+    children: HashedMap<Oid, Vec<Oid>>,
     /// Table -> its shadow table.
     shadow_tables: HashedMap<Oid, Oid>,
     /// Pairs of a name and an object that has it, or has a constraint with it.
@@ -175,8 +177,18 @@ impl CatalogSnapshot {
         self.objects.get(&oid)
     }
 
+    /// All objects, oldest first.
     pub fn objects(&self) -> impl Iterator<Item = &Arc<Descriptor>> {
-        self.objects.values()
+        let sort = || {
+            let mut all: Vec<_> = self.objects.iter().map(|(oid, object)| (*oid, object)).collect();
+            all.sort_unstable_by_key(|(oid, _)| *oid);
+            all.into_iter().map(|(_, object)| object.clone()).collect()
+        };
+        self.sorted.get_or_init(sort).iter()
+    }
+
+    pub fn object_count(&self) -> usize {
+        self.objects.size()
     }
 
     /// The objects of all kinds and schemas that have a name, or a constraint with it, oldest first.
@@ -455,22 +467,21 @@ impl CatalogSnapshot {
 
     /// The functions of a name, in all schemas.
     pub fn functions_of_name(&self, name: &str) -> Vec<&FunctionDescriptor> {
-        let named = self.functions.iter().filter(|((_, own), _)| own == name);
-        named.flat_map(|(_, oids)| oids).filter_map(|oid| self.function(*oid)).collect()
+        self.objects_by_name(name).filter_map(|object| self.function(object.oid())).collect()
     }
 
     /// The functions of that name in a schema.
     pub fn functions_named(&self, schema: Oid, name: &str) -> impl Iterator<Item = &FunctionDescriptor> {
-        let found = self.functions.get(&(schema, name.to_owned()));
-        found.into_iter().flatten().filter_map(|oid| self.function(*oid))
+        let all = (schema, name.to_owned(), Oid::NONE)..=(schema, name.to_owned(), Oid(u32::MAX));
+        self.functions.range(all).filter_map(|(_, _, oid)| self.function(*oid))
     }
 
     /// All functions of a schema.
     pub fn functions_in(&self, schema: Oid) -> impl Iterator<Item = &Arc<Descriptor>> {
         self.functions
-            .range((schema, String::new())..)
-            .take_while(move |((s, _), _)| *s == schema)
-            .flat_map(|(_, oids)| oids.iter().filter_map(|oid| self.get(*oid)))
+            .range((schema, String::new(), Oid::NONE)..)
+            .take_while(move |(own, ..)| *own == schema)
+            .filter_map(|(_, _, oid)| self.get(*oid))
     }
 
     /// Types of a schema by name.

@@ -20,7 +20,7 @@ impl CatalogSnapshot {
 
     /// Removes a descriptor; nothing happens when it is not there.
     pub fn remove(&mut self, oid: Oid) {
-        self.compiled = Arc::default();
+        (self.compiled, self.sorted) = Default::default();
         let Some(old) = self.objects.get(&oid).cloned() else { return };
         self.objects.remove_mut(&oid);
         self.update_maps(&old, Update::Remove);
@@ -61,7 +61,7 @@ impl CatalogSnapshot {
             Descriptor::OperatorFamily(_) => update.set(&mut self.operator_families, oid),
             Descriptor::Saga(saga) => update.name(&mut self.sagas, (saga.schema, name), oid),
             Descriptor::Collation(it) => update.name(&mut self.collations, (it.schema, name), oid),
-            Descriptor::Function(it) => update.list(&mut self.functions, (it.schema, name), oid, Place::Last),
+            Descriptor::Function(it) => update.set(&mut self.functions, (it.schema, name, oid)),
             Descriptor::Table(table) => {
                 update.name(&mut self.relations, (table.schema, name), oid);
                 table.parents().for_each(|parent| update.list(&mut self.children, parent, oid, Place::ByAge));
@@ -144,7 +144,7 @@ impl Update {
     }
 
     /// No list is empty, or has an object twice.
-    fn list<K: Clone + Ord>(self, lists: &mut OrderedMap<K, Vec<Oid>>, key: K, oid: Oid, place: Place) {
+    fn list(self, lists: &mut HashedMap<Oid, Vec<Oid>>, key: Oid, oid: Oid, place: Place) {
         match (self, lists.get_mut(&key), place) {
             (Update::Add, None, _) => lists.insert_mut(key, vec![oid]),
             (Update::Add, Some(list), Place::Last) if list.contains(&oid) => {}

@@ -103,9 +103,7 @@ fn owner_without_acl(object: &Descriptor) -> Option<Oid> {
 
 /// Objects of the snapshot in OID order, so that messages and effects come in one order.
 fn all(catalog: &CatalogSnapshot) -> Vec<Arc<Descriptor>> {
-    let mut all: Vec<_> = catalog.objects().cloned().collect();
-    all.sort_unstable_by_key(|d| d.oid());
-    all
+    catalog.objects().cloned().collect()
 }
 
 /// Fails with 42501 without the privileges of a role that gives objects away, or gets them.

@@ -110,7 +110,6 @@ impl Renamed {
                 changed.push(new);
             }
         }
-        changed.sort_by_key(Descriptor::oid);
         Ok(changed)
     }
 }

@@ -111,8 +111,7 @@ pub(super) async fn follow(
 ) -> Result<()> {
     let follows = |object: &Descriptor| matches!(object, Descriptor::Table(t) if t.of_type == ty.oid);
     let objects = cx.txn.catalog().snapshot().objects();
-    let mut tables: Vec<Oid> = objects.filter(|object| follows(object)).map(|object| object.oid()).collect();
-    tables.sort_unstable();
+    let tables: Vec<Oid> = objects.filter(|object| follows(object)).map(|object| object.oid()).collect();
     if only && !tables.is_empty() {
         let message = format!("cannot alter type \"{}\" because it is the type of a typed table", ty.name);
         return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message)

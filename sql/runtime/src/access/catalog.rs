@@ -42,7 +42,7 @@ impl CatalogSource<'_> {
         if let Some(whole) = reads.whole.get() {
             return Ok(whole.clone());
         }
-        let max_partial = MIN_PARTIAL_READS + self.catalog.objects().size_hint().0 / OBJECTS_PER_READ;
+        let max_partial = MIN_PARTIAL_READS + self.catalog.object_count() / OBJECTS_PER_READ;
         // The pages of large objects are too many to read all.
         let has_pages = relation == large_object::PG_LARGEOBJECT;
         let is_partial = has_pages || reads.partial.fetch_add(1, Ordering::Relaxed) < max_partial;
