@@ -141,17 +141,11 @@ impl<'a> CatalogCx<'a> {
 
     /// What `pick` takes of the wanted objects, by OID.
     fn all<T>(&self, pick: impl Fn(&'a Descriptor) -> Option<T>) -> Vec<T> {
-        if let Some(name) = self.name {
-            return self
-                .catalog
-                .objects_by_name(name)
-                .filter(|it| it.name() == name)
-                .filter_map(pick)
-                .collect();
+        match self.name {
+            Some(name) => {
+                self.catalog.objects_by_name(name).filter(|it| it.name() == name).filter_map(pick).collect()
+            }
+            None => self.catalog.objects().filter_map(|object| pick(object)).collect(),
         }
-        let mut found: Vec<(Oid, T)> =
-            self.catalog.objects().filter_map(|object| Some((object.oid(), pick(object)?))).collect();
-        found.sort_unstable_by_key(|(oid, _)| *oid);
-        found.into_iter().map(|(_, picked)| picked).collect()
     }
 }

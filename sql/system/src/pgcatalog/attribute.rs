@@ -128,9 +128,7 @@ pub(super) fn rows(cx: &CatalogCx<'_>, only: Oid) -> Result<Vec<Row>> {
     let mut relations: Vec<Oid> = builtin.keys().copied().collect();
     relations.sort_unstable();
     rows.extend(relations.iter().filter_map(|relation| builtin.get(relation)).flatten().cloned());
-    let mut objects: Vec<_> = cx.catalog.objects().collect();
-    objects.sort_unstable_by_key(|d| d.oid());
-    for descriptor in objects {
+    for descriptor in cx.catalog.objects() {
         own(&names, descriptor, &mut rows);
     }
     Ok(rows)
@@ -302,7 +300,10 @@ fn builtin(version: PostgresVersion) -> &'static FxHashMap<Oid, Vec<Row>> {
 
 /// `pg_attrdef`: the defaults and generation expressions of all tables, or of one.
 pub(super) fn defaults(cx: &CatalogCx<'_>, only: Oid) -> Result<Vec<Row>> {
-    let relations = cx.all(|object| (only == Oid::NONE || object.oid() == only).then_some(object));
+    let relations = match only {
+        Oid::NONE => cx.all(Some),
+        _ => Vec::from_iter(cx.catalog.get(only).map(|object| &**object)),
+    };
     let mut rows = Vec::new();
     for table in relations.into_iter().filter_map(|object| object.as_table()) {
         for column in table.live_columns() {

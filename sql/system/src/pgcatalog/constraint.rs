@@ -14,6 +14,9 @@ use crate::words::Deferral;
 use crate::{Oid, Result};
 use std::collections::BTreeSet;
 
+/// The position of `confrelid`.
+pub(super) const REFERENCED: usize = 11;
+
 struct Constraint<'a> {
     oid: Oid,
     name: &'a str,
@@ -126,6 +129,16 @@ pub(super) fn rows(cx: &CatalogCx<'_>, only: Oid) -> Result<Vec<Row>> {
     holders.iter().filter_map(|oid| cx.catalog.table(*oid)).for_each(|table| of_table(cx, table, &mut rows));
     of_domains(cx, &holders, &mut rows);
     Ok(rows)
+}
+
+/// The constraints of the tables with a foreign key to a table, or to one that it is a partition of.
+pub(super) fn with_keys_to(cx: &CatalogCx<'_>, table: &TableDescriptor) -> Vec<Row> {
+    let targets = cx.catalog.partitioned_above(table).map(|above| above.oid).chain([table.oid]);
+    let holders: BTreeSet<Oid> =
+        targets.flat_map(|oid| cx.catalog.referencing(oid)).map(|it| it.oid).collect();
+    let mut rows = vec![];
+    holders.iter().filter_map(|oid| cx.catalog.table(*oid)).for_each(|table| of_table(cx, table, &mut rows));
+    rows
 }
 
 /// The objects that may have a wanted constraint.

@@ -322,7 +322,7 @@ pub fn rows(table: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
 /// The rows that it has, roughly.
 pub fn usual_size(table: &VirtualTable, catalog: &CatalogSnapshot) -> usize {
     let grows = matches!(of(table), VirtualSource::Keyed(..));
-    table.usual_size() + if grows { catalog.objects().size_hint().0 } else { 0 }
+    table.usual_size() + if grows { catalog.object_count() } else { 0 }
 }
 
 /// At least the rows with one value in a column, if they are cheaper to compute than all.
@@ -335,6 +335,9 @@ pub(super) fn rows_of(
     match (of(table), value) {
         (VirtualSource::Keyed(rows, key), Datum::Oid(oid)) if key == position && *oid != Oid::NONE => {
             Some(rows(cx, *oid))
+        }
+        (_, Datum::Oid(oid)) if (table.name, position) == ("pg_constraint", constraint::REFERENCED) => {
+            Some(Ok(constraint::with_keys_to(cx, cx.catalog.table(*oid)?)))
         }
         // The names of NOT NULL constraints are computed.
         _ if table.name == "pg_constraint" && cx.session.behavior().has_not_null_constraints => None,
