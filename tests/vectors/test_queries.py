@@ -75,9 +75,10 @@ class Queries(unittest.TestCase):
             "SELECT id, v <-> %(v)s, rank() OVER (ORDER BY v <-> %(v)s) <= 10 FROM items ORDER BY v <-> %(v)s LIMIT 10",
         ):
             self.check(query)
-        # The batch executor runs a full join, and leaves only large tables to the row executor.
-        joined = "SELECT id, coalesce(d, 0) FROM a FULL JOIN (VALUES (-1)) b (id) USING (id) ORDER BY 2"
-        self.check(f"WITH a (id, d) AS ({TOP.format('items')}) {joined}", searches=LONG)
+        top = f"WITH a (id, d) AS ({TOP.format('items')})"
+        self.check(f"{top} SELECT id, coalesce(d, 0) FROM a FULL JOIN (VALUES (-1)) b (id) USING (id) ORDER BY 2")
+        # The batch executor runs EXCEPT ALL, and leaves only large tables to the row executor.
+        self.check(f"{top} TABLE a EXCEPT ALL VALUES (-1, 0) ORDER BY 2", searches=LONG)
 
     def test_exact_queries(self) -> None:
         self.derive("lists", "TABLE loaded LIMIT 2000", "ivfflat (v) WITH (lists = 8)")
