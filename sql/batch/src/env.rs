@@ -145,11 +145,8 @@ impl QueryEnv {
         if !self.session.writable && !sequence::is_temporary(&self.catalog, oid) {
             return Err(sequence::read_only("nextval"));
         }
-        if sequence::at_hand(&self.session.node, &self.info, &self.catalog, oid)? > 0 {
-            return Ok(());
-        }
         let expected = earlier_calls.min(MAX_RESERVED_VALUES);
-        sequence::fetch(&self.session.node, &self.info, &self.catalog, oid, 1, expected).await
+        sequence::fetch_one(&self.session.node, &self.info, &self.catalog, oid, expected).await
     }
 
     pub(super) fn eval<'a>(&'a self, params: &'a [Datum]) -> EvalContext<'a> {

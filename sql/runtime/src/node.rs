@@ -258,7 +258,7 @@ impl SqlNode {
         }
     }
 
-    /// `setval`: no node hands out a cached value of the sequence afterwards.
+    /// `setval`: no node hands out a cached or fetched value of the sequence afterwards.
     pub async fn set_sequence(
         self: &Arc<Self>,
         sequence: &SequenceDescriptor,
@@ -267,7 +267,7 @@ impl SqlNode {
         let (node, sequence) = (self.clone(), sequence.clone());
         let set = async move {
             node.sequences.set(&node.db, &sequence, state).await?;
-            let is_lent = sequence.cache > 1 && !sequence.temporary && node.peers.meta_leader().is_none();
+            let is_lent = !sequence.temporary && node.peers.meta_leader().is_none();
             match node.peers.all() {
                 Some(all) if is_lent => all.discard_sequence(&sequence).await,
                 _ => Ok(()),

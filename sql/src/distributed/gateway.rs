@@ -116,7 +116,7 @@ impl GatewayService {
             Kind::BeginCatalogCommit(_) => node.catalog.begin_remote_commit(),
             Kind::PublishCatalog(publish) => catalog::follow(node, &publish)?,
             Kind::DiscardRowIds(_) => match request.sequence {
-                Some(state) => node.sequences.discard_borrowed(Oid(state)),
+                Some(state) => node.sequences.discard(Oid(state)),
                 None => node.discard_row_ids(),
             },
             Kind::XidStatus(xid) => return Ok(replied(node.xids.status(xid).map(numbers::put_status))),

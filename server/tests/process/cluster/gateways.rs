@@ -104,6 +104,17 @@ async fn numbers_taken_in_turn_on_three_nodes_ascend() {
             assert!(next > floor, "{next} after setval({floor})");
         }
     }
+
+    // A call that is not reached leaves its session a fetched value.
+    for (floor, setter) in (1000_u64..).step_by(1000).zip(&clients) {
+        for client in &clients {
+            value(client, "SELECT coalesce(pg_backend_pid(), nextval('s'))").await;
+        }
+        value(setter, &format!("SELECT setval('s', {floor})")).await;
+        for (next, client) in (floor + 1..).zip(&clients) {
+            assert_eq!(value(client, "SELECT nextval('s')").await, next.to_string());
+        }
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -33,6 +33,10 @@ pub(super) async fn add(cx: &mut ExecContext<'_>, descriptor: Descriptor) -> Res
     let key = Key::from(descriptor_key(descriptor.database(), descriptor.oid()));
     lock(cx, &name, LockMode::Update).await?;
     reject_type_name(cx, &descriptor)?;
+    if let Descriptor::Sequence(new) = &descriptor {
+        // By this lock, `nextval` tells a sequence of its own transaction from one that another has dropped.
+        cx.info.locks.lock_sequence(sequence::lock_object(new), sequence::ALTER_MODE, None).await?;
+    }
     let txn = cx.txn.write(cx.node, "CREATE")?;
     if txn.get_latest(&name).await.map_err(txn_error)?.is_some() {
         return Err(taken(&descriptor));

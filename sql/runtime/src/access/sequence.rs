@@ -14,42 +14,29 @@ use crate::{Oid, Result, SqlError, SqlState};
 use std::borrow::Cow;
 use txn::{Access, LockObject, TableMode};
 
-/// The lock of a transaction that drops a sequence, or changes how it counts.
+/// The lock of a transaction that creates or drops a sequence, or changes how it counts.
 pub const ALTER_MODE: TableMode = TableMode::ShareRowExclusive;
 
 pub fn lock_object(sequence: &SequenceDescriptor) -> LockObject {
     LockObject::Table { database: sequence.database.0, table: sequence.oid.0 }
 }
 
-/// Locks a sequence of `catalog` for counting, and returns its `newest` definition.
+/// Locks a sequence of `catalog` for counting, and returns its newest definition. That counts at every isolation level:
+/// ALTER SEQUENCE moves the count to a new row, and the old row would give the same values again.
 async fn lock<'c>(
     node: &SqlNode,
     info: &SessionInfo,
     catalog: &CatalogSnapshot,
     known: &'c SequenceDescriptor,
 ) -> Result<Cow<'c, SequenceDescriptor>> {
-    info.locks.lock_sequence(lock_object(known), TableMode::RowExclusive, info.lock_timeout()).await?;
-    newest(node, info, catalog, known)
-}
-
-/// The definition that counts, at every isolation level: ALTER SEQUENCE moves the count to a new row, and the old row would give
-/// the same values again.
-fn newest<'c>(
-    node: &SqlNode,
-    info: &SessionInfo,
-    catalog: &CatalogSnapshot,
-    known: &'c SequenceDescriptor,
-) -> Result<Cow<'c, SequenceDescriptor>> {
     let object = lock_object(known);
+    info.locks.lock_sequence(object, TableMode::RowExclusive, info.lock_timeout()).await?;
     if node.catalog.last_published() <= catalog.version.0 || info.locks.table()?.holds(object, ALTER_MODE) {
         return Ok(Cow::Borrowed(known));
     }
     match node.catalog.snapshot(known.database) {
-        // A transaction with catalog entries of its own may have created it.
-        Some(newest) if catalog.local_version == 0 || newest.sequence(known.oid).is_some() => {
-            sequence_of(&newest, known.oid).cloned().map(Cow::Owned)
-        }
-        _ => Ok(Cow::Borrowed(known)),
+        Some(newest) => sequence_of(&newest, known.oid).cloned().map(Cow::Owned),
+        None => Ok(Cow::Borrowed(known)),
     }
 }
 
@@ -75,47 +62,42 @@ pub async fn fetch_for_row(cx: &ExecContext<'_>, eval: &EvalContext<'_>, calls: 
         }
         check_access(cx, *sequence, "nextval")?;
         let wanted = sequences.iter().filter(|call| *call == sequence).count();
-        let missing = wanted.saturating_sub(at_hand(cx.node, cx.info, eval.call.catalog, *sequence)?);
         // Boxed: most rows call no sequence, and every caller's future would be as large.
-        Box::pin(fetch_in_statement(cx, eval.call.catalog, *sequence, missing)).await?;
+        Box::pin(fetch_in_statement(cx, eval.call.catalog, *sequence, wanted)).await?;
     }
     Ok(())
-}
-
-/// How many values the session has fetched and may still give.
-pub fn at_hand(
-    node: &SqlNode,
-    info: &SessionInfo,
-    catalog: &CatalogSnapshot,
-    sequence: Oid,
-) -> Result<usize> {
-    let descriptor = newest(node, info, catalog, sequence_of(catalog, sequence)?)?;
-    Ok(info.sequences.fetched(sequence, node.sequences.generation(&descriptor)))
 }
 
 async fn fetch_in_statement(
     cx: &ExecContext<'_>,
     catalog: &CatalogSnapshot,
     sequence: Oid,
-    count: usize,
+    wanted: usize,
 ) -> Result<()> {
-    if count != 1 || cx.node.peers.meta_leader().is_none() {
-        return fetch(cx.node, cx.info, catalog, sequence, count, 0).await;
-    }
-    let value = next_value(cx, catalog, usable(catalog, cx.info, sequence)?).await?;
-    cx.info.sequences.add_fetched(sequence, vec![value]);
+    let (descriptor, fetched) = prepare_call(cx.node, cx.info, catalog, sequence).await?;
+    let values = match wanted.saturating_sub(fetched) {
+        0 => return Ok(()),
+        1 if cx.node.peers.meta_leader().is_some() => {
+            vec![cx.txn.sequence_batches.next(cx.node, &descriptor).await?]
+        }
+        missing => cx.node.sequences.take(&cx.node.db, &descriptor, missing).await?,
+    };
+    cx.info.sequences.add_fetched(sequence, values);
     Ok(())
 }
 
-/// A sequence that the role may call `nextval` on.
-fn usable<'c>(
-    catalog: &'c CatalogSnapshot,
+/// Checks the privileges of `nextval` and takes its lock. Returns the sequence, and how many fetched values the session may still give.
+async fn prepare_call<'c>(
+    node: &SqlNode,
     info: &SessionInfo,
+    catalog: &'c CatalogSnapshot,
     sequence: Oid,
-) -> Result<&'c SequenceDescriptor> {
-    let descriptor = sequence_of(catalog, sequence)?;
-    require_sequence(catalog, info.role, descriptor, Privileges::USAGE.with(Privileges::UPDATE))?;
-    Ok(descriptor)
+) -> Result<(Cow<'c, SequenceDescriptor>, usize)> {
+    let known = sequence_of(catalog, sequence)?;
+    require_sequence(catalog, info.role, known, Privileges::USAGE.with(Privileges::UPDATE))?;
+    let descriptor = lock(node, info, catalog, known).await?;
+    let fetched = info.sequences.fetched(sequence, node.sequences.generation(&descriptor));
+    Ok((descriptor, fetched))
 }
 
 /// The sequences that the arguments of calls name.
@@ -137,24 +119,22 @@ pub fn all(catalog: &CatalogSnapshot) -> impl Iterator<Item = &SequenceDescripto
     })
 }
 
-/// Fetches `count` values beside those at hand. If none is reserved, about `expected` are, with one write.
-pub async fn fetch(
+/// Fetches the value for one call, unless the session has one. If none is reserved, about `expected` are, with one write.
+pub async fn fetch_one(
     node: &SqlNode,
     info: &SessionInfo,
     catalog: &CatalogSnapshot,
     sequence: Oid,
-    count: usize,
     expected: i64,
 ) -> Result<()> {
-    if count == 0 {
+    let (descriptor, fetched) = prepare_call(node, info, catalog, sequence).await?;
+    if fetched > 0 {
         return Ok(());
     }
-    let descriptor = lock(node, info, catalog, usable(catalog, info, sequence)?).await?;
     if expected > 0 {
         node.sequences.reserve_ahead(&node.db, &descriptor, expected).await?;
     }
-    let values = node.sequences.take(&node.db, &descriptor, count).await?;
-    info.sequences.add_fetched(sequence, values);
+    info.sequences.add_fetched(sequence, node.sequences.take(&node.db, &descriptor, 1).await?);
     Ok(())
 }
 

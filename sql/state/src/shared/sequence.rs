@@ -17,8 +17,10 @@ use txn::{LockMode, ReadView, TxnDb, TxnOptions, Uncancellable, WaitPolicy};
 
 /// Values a node reserves at once, as PostgreSQL logs 32 ahead.
 const AHEAD: i64 = 32;
-/// While other nodes lead ranges, a reservation grows to about this much use: each is a commit that every node has to apply.
-const RESERVED_TIME: Duration = Duration::from_secs(1);
+/// A reservation grows to about this much use: each is a commit that its statement waits for.
+const RESERVED_TIME: Duration = Duration::from_millis(20);
+/// The same while other nodes lead ranges, when every node has to apply it.
+const RESERVED_TIME_SPREAD: Duration = Duration::from_secs(1);
 const MAX_AHEAD: i64 = 65_536;
 /// A failover skips the reserved values, so a reservation grows only to one in so many of the values that are left.
 const MIN_RESERVATIONS_LEFT: i128 = 4096;
@@ -75,7 +77,7 @@ pub struct Sequences {
     meta_leader: Option<Arc<dyn MetaLeader>>,
     /// What a gateway has of sequences with a cache.
     borrowed: Mutex<HashMap<Oid, Arc<Mutex<VecDeque<i64>>>>>,
-    /// How often a sequence was set through this node, if ever.
+    /// How often a sequence was set, if ever.
     resets: Mutex<HashMap<Oid, u64>>,
 }
 
@@ -110,7 +112,7 @@ impl Sequences {
         let cache = usize::try_from(sequence.cache).unwrap_or(1).min(MAX_BORROWED);
         let mut values = vec![];
         loop {
-            // Values that arrive after `discard_borrowed` go into the discarded queue.
+            // Values that arrive after `discard` go into the discarded queue.
             let queue =
                 (cache > 1).then(|| self.borrowed.lock().entry(sequence.state()).or_default().clone());
             if let Some(queue) = &queue {
@@ -130,9 +132,11 @@ impl Sequences {
         }
     }
 
-    /// Discards a gateway's cached values of the sequence with this `SequenceDescriptor::state`.
-    pub fn discard_borrowed(&self, state: Oid) {
+    /// The sequence with this `SequenceDescriptor::state` has been set. Discards a gateway's cached values, and then those that
+    /// sessions have fetched: whoever sees the new generation takes its values from the new position.
+    pub fn discard(&self, state: Oid) {
         self.borrowed.lock().remove(&state);
+        *self.resets.lock().entry(state).or_default() += 1;
     }
 
     /// For a gateway: `count` values, or those that are left of a sequence that ends.
@@ -230,8 +234,7 @@ impl Sequences {
     ) -> Result<()> {
         check_bounds(sequence, state.last)?;
         let stored = self.store(db, sequence, state).await;
-        // Whoever sees the new generation takes its values from the new position.
-        *self.resets.lock().entry(sequence.state()).or_default() += 1;
+        self.discard(sequence.state());
         stored
     }
 
@@ -242,7 +245,6 @@ impl Sequences {
         state: SequenceState,
     ) -> Result<()> {
         if let Some(meta_leader) = self.counted_by(sequence) {
-            self.discard_borrowed(sequence.state());
             return meta_leader.set_sequence(sequence, state).await;
         }
         let cached = self.cached.lock().entry(sequence.state()).or_default().clone();
@@ -276,7 +278,7 @@ impl Sequences {
         self.cached.lock().remove(&sequence.state());
         self.resets.lock().remove(&sequence.state());
         if let Some(meta_leader) = self.counted_by(sequence) {
-            self.discard_borrowed(sequence.state());
+            self.borrowed.lock().remove(&sequence.state());
             meta_leader.forget_sequence(sequence);
         }
     }
@@ -285,8 +287,8 @@ impl Sequences {
 impl Cached {
     /// Takes a block of about `want` values or more.
     async fn reserve(&mut self, db: &Arc<TxnDb>, sequence: &SequenceDescriptor, want: i64) -> Result<()> {
-        let previous = self.reserved.filter(|_| db.needs_refresh());
-        let expected = previous.map_or(0, |(at, size)| expected_use(size, at.elapsed()));
+        let time = if db.needs_refresh() { RESERVED_TIME_SPREAD } else { RESERVED_TIME };
+        let expected = self.reserved.map_or(0, |(at, size)| expected_use(time, size, at.elapsed()));
         (self.next, self.left) = update(db, sequence, |state| {
             let state = state.unwrap_or(SequenceState::initial(sequence));
             let first = first_value(sequence, state)?;
@@ -300,9 +302,9 @@ impl Cached {
     }
 }
 
-/// How many values to expect within `RESERVED_TIME`, after a reservation of `size` has lasted so long. It at most doubles.
-fn expected_use(size: i64, lasted: Duration) -> i64 {
-    ((size as f64 * RESERVED_TIME.div_duration_f64(lasted).min(2.0)) as i64).min(MAX_AHEAD)
+/// How many values to expect within `time`, after a reservation of `size` has lasted so long. It at most doubles.
+fn expected_use(time: Duration, size: i64, lasted: Duration) -> i64 {
+    ((size as f64 * time.div_duration_f64(lasted).min(2.0)) as i64).min(MAX_AHEAD)
 }
 
 /// 22003 for a value that `setval` may not set.
@@ -380,7 +382,12 @@ mod tests {
     fn a_reservation_follows_the_rate_and_spares_a_short_sequence() {
         let next = |max, size, millis| {
             let sequence = SequenceDescriptor { increment: 1, max, ..SequenceDescriptor::default() };
-            block_size(&sequence, 1, 1, expected_use(size, Duration::from_millis(millis)))
+            block_size(
+                &sequence,
+                1,
+                1,
+                expected_use(RESERVED_TIME_SPREAD, size, Duration::from_millis(millis)),
+            )
         };
         assert_eq!(
             [0, 10, 1000, 4000, 60_000].map(|millis| next(i64::MAX, 1000, millis)),
