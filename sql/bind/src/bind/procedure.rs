@@ -83,8 +83,13 @@ impl<'a> Binder<'a> {
         let all = schemas.iter().flat_map(|schema| catalog.functions_named(*schema, name));
         let procedures: Vec<&'a FunctionDescriptor> = all.filter(|f| f.is_procedure).collect();
         if args.names.iter().any(Option::is_some) {
-            let fits = |f: &&'a FunctionDescriptor| Some((*f, self.placed(f, args)?, None));
-            return procedures.iter().find_map(fits).ok_or_else(|| self.no_procedure(name, args, at));
+            let fitting = procedures.iter().filter_map(|procedure| {
+                let (given, parameters) = (self.placed(procedure, args)?, procedure.parameters());
+                let declared = |value| Some(parameters[given.iter().position(|it| *it == Some(value))?].2);
+                let declared = (0..args.values.len()).map(declared).collect::<Option<_>>()?;
+                Some(((*procedure, given, None), declared))
+            });
+            return self.best_by_name(&args.values, fitting).ok_or_else(|| self.no_procedure(name, args, at));
         }
         let count = args.values.len();
         let candidate = |f: &&'a FunctionDescriptor| {
