@@ -259,7 +259,10 @@ impl CatalogStore {
         let committed = self.databases.load();
         let mut all =
             committed.iter().map(|(oid, snapshot)| (*oid, CatalogSnapshot::clone(snapshot))).collect();
-        changes.iter().for_each(|change| apply(&mut all, change));
+        // A migration changes one table many times in a row.
+        let runs = changes
+            .chunk_by(|a, b| matches!((a, b), (Change::Put(a), Change::Put(b)) if is_same_object(a, b)));
+        runs.filter_map(<[Change]>::last).for_each(|change| apply(&mut all, change));
         all
     }
 
@@ -283,6 +286,10 @@ impl CatalogStore {
         self.last_published.fetch_max(ts.0, Ordering::Release);
         self.published.notify_waiters();
     }
+}
+
+fn is_same_object(a: &Descriptor, b: &Descriptor) -> bool {
+    (a.database(), a.oid()) == (b.database(), b.oid())
 }
 
 fn shared(all: HashMap<Oid, CatalogSnapshot>) -> HashMap<Oid, Arc<CatalogSnapshot>> {
