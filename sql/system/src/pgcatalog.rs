@@ -83,7 +83,7 @@ pub(crate) use views::{builtin_index_definition, view_definition};
 
 use crate::Oid;
 use crate::bind::Names;
-use crate::catalog::builtin::{self, Row};
+use crate::catalog::builtin::Row;
 use crate::catalog::{CatalogSnapshot, Descriptor, VirtualTable, virtual_tables_in};
 use crate::info::SessionInfo;
 use crate::shared::SequenceState;
@@ -129,9 +129,9 @@ impl<'a> CatalogCx<'a> {
     }
 
     /// The wanted ones of a catalog's built-in rows, whose second column is their name.
-    fn builtin_rows(&self, catalog: &'static str) -> impl Iterator<Item = Row> {
+    fn wanted(&self, builtin: &'static [Row]) -> impl Iterator<Item = Row> {
         let is_wanted = |row: &&Row| matches!(&row[1], Datum::Text(name) if self.wants(name));
-        builtin::rows(catalog).iter().filter(is_wanted).cloned()
+        builtin.iter().filter(is_wanted).cloned()
     }
 
     /// The wanted ones of the built-in relations.

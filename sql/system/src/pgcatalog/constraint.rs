@@ -125,7 +125,7 @@ pub(super) fn rows(cx: &CatalogCx<'_>, only: Oid) -> Result<Vec<Row>> {
         return Ok(rows);
     }
     let holders = holders(cx);
-    rows.extend(cx.builtin_rows("pg_constraint"));
+    rows.extend(cx.wanted(builtin::rows("pg_constraint")));
     holders.iter().filter_map(|oid| cx.catalog.table(*oid)).for_each(|table| of_table(cx, table, &mut rows));
     of_domains(cx, &holders, &mut rows);
     Ok(rows)

@@ -40,12 +40,7 @@ fn as_created(cx: &CatalogCx<'_>, only: Oid) -> Result<Vec<Row>> {
             }
         });
     }
-    let is_wanted = |row: &&Row| matches!(&row[1], Datum::Text(name) if cx.wants(name));
-    let mut rows: Vec<Row> = builtin::rows_in(cx.session.postgres_version(), "pg_proc")
-        .iter()
-        .filter(is_wanted)
-        .cloned()
-        .collect();
+    let mut rows: Vec<Row> = cx.wanted(builtin::rows_in(cx.session.postgres_version(), "pg_proc")).collect();
     rows.extend(builtin::brought("pg_proc", cx.catalog));
     rows.extend(all(cx).into_iter().map(|function| row(&cx.names(), function)));
     Ok(rows)

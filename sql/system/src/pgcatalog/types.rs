@@ -120,7 +120,7 @@ fn as_created(cx: &CatalogCx<'_>, only: Oid) -> Result<Vec<Row>> {
     if only != Oid::NONE {
         return Ok(one(&names, only).into_iter().collect());
     }
-    let mut rows: Vec<Row> = cx.builtin_rows("pg_type").collect();
+    let mut rows: Vec<Row> = cx.wanted(builtin::rows("pg_type")).collect();
     rows.extend(builtin::brought("pg_type", cx.catalog));
     let mut objects = cx.all(Some);
     if let Some(element) = cx.name.and_then(|name| name.strip_prefix('_')) {
