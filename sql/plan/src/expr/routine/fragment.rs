@@ -5,7 +5,7 @@ use super::{Env, Rows, shape_of};
 use crate::bind::{self, BindContext, NamedParam, ParamTypes};
 use crate::expr::tableless::{Scope, TablelessQuery};
 use crate::expr::{Compiled, EvalContext, compile};
-use crate::ir::{Bound, Distinct, Expr, ExprKind, Query, Target, rewrite};
+use crate::ir::{Bound, Distinct, Expr, ExprKind, Query, Rewrite, Target, rewrite};
 use crate::privilege::need;
 use crate::registry::Registry;
 use crate::syntax::plpgsql::program::{FragmentId, SELECT, Slot, Sql, SqlKind};
@@ -43,12 +43,38 @@ pub(super) enum EvalMode {
         calls: bool,
         /// Of the row that it is as a query.
         shape: Arc<RowShape>,
+        append: Option<Box<Append>>,
     },
     /// A query without side effects, in a function that is not volatile.
     Reads,
     Statement,
     /// It cannot be bound, or the role may not run it.
     Rejected(SqlError),
+}
+
+/// The parts of `variable || operand` for an array. Assigned to the same variable, it need not copy the array.
+#[derive(Debug)]
+pub(super) struct Append {
+    pub(super) slot: Slot,
+    pub(super) operand: Compiled,
+    /// The operand is an array too.
+    pub(super) is_array: bool,
+}
+
+impl Append {
+    /// The parameters of `value` are the frame's values.
+    fn of(value: &Expr) -> Option<Box<Append>> {
+        let ExprKind::Call { function, args, .. } = &value.kind else { return None };
+        let [Expr { kind: ExprKind::Param(number), .. }, operand] = &args[..] else { return None };
+        let is_array = match Registry::get().proc(*function)?.src {
+            "array_append" => false,
+            // An operand with several dimensions is evaluated again.
+            "array_cat" if operand.properties(None).allows(Rewrite::Move) => true,
+            _ => return None,
+        };
+        let (slot, operand) = (usize::from(*number) - 1, compile(operand, &|_| None).ok()?);
+        Some(Box::new(Append { slot, operand, is_array }))
+    }
 }
 
 fn is_same(one: Option<&Arc<RowShape>>, other: Option<&Arc<RowShape>>) -> bool {
@@ -244,7 +270,8 @@ impl BoundSql {
             Ok(())
         };
         rewrite::expr(&mut value, 0, &mut to_slot).ok()?;
-        Some(EvalMode::Computed { value: compile(&value, &|_| None).ok()?, ty, calls, shape })
+        let append = Append::of(&value).filter(|_| !calls);
+        Some(EvalMode::Computed { value: compile(&value, &|_| None).ok()?, ty, calls, shape, append })
     }
 }
 

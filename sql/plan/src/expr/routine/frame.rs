@@ -1,11 +1,13 @@
 //! The variables of a running body, and what is put into them.
 
 use super::convert::with_names;
+use super::fragment::EvalMode;
 use super::{Env, Value};
 use crate::bind::{self, BindContext, ParamTypes, not_assigned};
 use crate::catalog::CatalogSnapshot;
+use crate::expr::EvalContext;
 use crate::oid::derived::row_type;
-use crate::syntax::plpgsql::program::{Declared, Part, Slot, Target};
+use crate::syntax::plpgsql::program::{Declared, FragmentId, Part, Slot, Target};
 use crate::types::array::MAX_ITEMS;
 use crate::types::{Datum, Record, RowField, RowShape, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
@@ -191,6 +193,35 @@ impl Frame {
             [] => self.set(env, target.slot, value),
             path => self.store(env, (target.slot, path), subscripts, value),
         }
+    }
+
+    /// Runs `a := a || x` without a copy of the array. `false`: the assignment is of another form, and is still to be made.
+    pub(super) fn append(&mut self, env: &Env<'_>, target: &Target, fragment: FragmentId) -> Result<bool> {
+        let (bound, typed) = (self.bound(env, fragment)?, &self.types[target.slot]);
+        let EvalMode::Computed { append: Some(append), ty, .. } = &bound.eval_mode else { return Ok(false) };
+        let is_plain = typed.domain.is_none() && typed.ty.typmod < 0 && typed.ty.oid == ty.oid;
+        let Datum::Array(array) = &self.values[target.slot] else { return Ok(false) };
+        let ([dim], true) =
+            (&array.dims[..], is_plain && append.slot == target.slot && target.path.is_empty())
+        else {
+            return Ok(false);
+        };
+        let operand = append.operand.eval(&EvalContext { call: env.call, params: &self.values }, &[])?;
+        let items = match &operand {
+            item if !append.is_array => std::slice::from_ref(item),
+            Datum::Array(other) if other.dims.len() <= 1 => &other.items,
+            _ => return Ok(false),
+        };
+        let len = i64::from(dim.len) + items.len() as i64;
+        if len > MAX_ITEMS || i64::from(dim.lower) + len >= i64::from(i32::MAX) {
+            return Ok(false);
+        }
+        let _memory = sql_types::memory::reserve(size_of_val(items))?;
+        let Datum::Array(array) = &mut self.values[target.slot] else { unreachable!("it was just read") };
+        let array = Arc::make_mut(array);
+        array.items.extend_from_slice(items);
+        array.dims[0].len = len as i32;
+        Ok(true)
     }
 
     fn store(

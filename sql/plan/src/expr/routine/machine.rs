@@ -104,6 +104,14 @@ impl Machine {
             let mut value = match instruction.value {
                 None => None,
                 Some(_) if self.given.is_some() => self.given.take(),
+                Some(fragment)
+                    if let Op::Assign(target) = &instruction.op
+                        && matches!(self.frame.values[target.slot], Datum::Array(_))
+                        && self.frame.append(env, target, fragment)? =>
+                {
+                    self.next += 1;
+                    continue;
+                }
                 Some(fragment) => match self.computed(env, fragment)? {
                     None => return Ok(Stop::Value(fragment)),
                     value => value,
