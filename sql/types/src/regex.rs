@@ -7,15 +7,17 @@
 //!    match as long (or, when its first quantifier is a lazy one, as short) as can be, then each part from the left.
 //!    `flat` does the same faster for patterns of a simple shape.
 //!
-//! `alphabet` has the cases and character classes, which depend on the collation.
+//! `alphabet` has the cases and character classes, which depend on the collation. `substrings` tells an index what a match contains.
 
 mod alphabet;
 mod flat;
 mod matcher;
 mod parse;
+mod substrings;
 mod tree;
 
 pub use alphabet::Alphabet;
+pub use substrings::Substrings;
 
 use crate::{Result, SqlError, SqlState};
 use flat::Flat;
@@ -73,6 +75,8 @@ pub struct Regex {
     root: Node,
     /// Finds where a match begins; `None` when the crate cannot express the pattern.
     search: Option<fancy_regex::Regex>,
+    /// The pattern without the assertions for which the crate has to backtrack. It rejects most texts many times faster.
+    prefilter: Option<fancy_regex::Regex>,
     flat: Option<Flat>,
     groups: usize,
 }
@@ -113,17 +117,26 @@ impl Regex {
 
     fn build(pattern: &str, flags: Flags) -> Result<Regex> {
         let (root, groups) = parse::parse(pattern, flags)?;
-        let mut text = String::new();
-        root.write(&mut text);
-        let search = fancy_regex::Regex::new(&text).ok();
+        let translated = |node: &Node| {
+            let mut text = String::new();
+            node.write(&mut text);
+            fancy_regex::Regex::new(&text).ok()
+        };
+        let search = translated(&root);
         if search.is_none() && root.has_back_reference() {
             return Err(SqlError::not_built("this regular expression with a back reference"));
         }
-        Ok(Regex { flat: Flat::new(&root), root, search, groups })
+        let prefilter = (root.looks_around() && !root.has_back_reference())
+            .then(|| translated(&root.clone().without_lookaround()))
+            .flatten();
+        Ok(Regex { flat: Flat::new(&root), root, search, prefilter, groups })
     }
 
     /// Whether any part of the text matches.
     pub fn is_match(&self, text: &str) -> Result<bool> {
+        if self.prefilter.as_ref().is_some_and(|prefilter| matches!(prefilter.is_match(text), Ok(false))) {
+            return Ok(false);
+        }
         match &self.search {
             Some(search) => search.is_match(text).map_err(too_complex),
             None => Ok(self.find_at(text, 0)?.is_some()),

@@ -211,6 +211,8 @@ impl Parser<'_> {
         }
         self.depth -= 1;
         Ok(match kind {
+            // In parentheses it may have a quantifier.
+            None if matches!(node, Node::Assertion(_) | Node::Look { .. }) => Node::Sequence(vec![node]),
             None => node,
             Some((behind, negative)) => {
                 // Groups inside a lookaround never capture.

@@ -194,6 +194,34 @@ impl Node {
         matches!(self, Node::Back { .. }) || self.children().iter().any(Node::has_back_reference)
     }
 
+    /// Whether the crate gets a lookahead or lookbehind for it.
+    fn is_lookaround(&self) -> bool {
+        use Assertion::{NoWordEdge, WordEdge, WordEnd, WordStart};
+        matches!(
+            self,
+            Node::Look { .. } | Node::Assertion(WordStart(_) | WordEnd(_) | WordEdge(_) | NoWordEdge(_))
+        )
+    }
+
+    pub(super) fn looks_around(&self) -> bool {
+        self.is_lookaround() || self.children().iter().any(Node::looks_around)
+    }
+
+    /// A pattern that matches wherever this one does.
+    pub(super) fn without_lookaround(self) -> Node {
+        let each = |nodes: Vec<Node>| nodes.into_iter().map(Node::without_lookaround).collect();
+        match self {
+            _ if self.is_lookaround() => Node::Empty,
+            Node::Sequence(nodes) => Node::Sequence(each(nodes)),
+            Node::Choice(nodes) => Node::Choice(each(nodes)),
+            Node::Repeat { node, min, max, greediness } => {
+                Node::Repeat { node: Box::new(node.without_lookaround()), min, max, greediness }
+            }
+            Node::Group(_, node) => Node::Choice(vec![node.without_lookaround()]),
+            other => other,
+        }
+    }
+
     pub(super) fn has_groups(&self) -> bool {
         matches!(self, Node::Group(..)) || self.children().iter().any(Node::has_groups)
     }
