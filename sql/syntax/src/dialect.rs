@@ -614,6 +614,7 @@ fn quantified(parser: &mut Parser, left: &Expr) -> Option<Parsed> {
         Token::DoubleTildeAsterisk => (BinaryOperator::PGILikeMatch, 1),
         Token::ExclamationMarkDoubleTilde => (BinaryOperator::PGNotLikeMatch, 1),
         Token::ExclamationMarkDoubleTildeAsterisk => (BinaryOperator::PGNotILikeMatch, 1),
+        Token::Mod => (custom(vec!["%".to_owned()]), 1),
         Token::CustomBinaryOperator(name) => (custom(vec![name.clone()]), 1),
         Token::Word(word) if word.keyword == Keyword::OPERATOR && *token(1) == Token::LParen => {
             let close =

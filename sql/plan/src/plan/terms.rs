@@ -11,6 +11,9 @@ use crate::registry::Registry;
 use crate::table::{Class, IndexSource, InvertedColumn, Operator, Search, Side, TableCodec};
 use crate::types::Datum;
 
+/// The items of `operator ANY (array)` up to which an index is searched: it follows all their terms side by side.
+const MAX_OPERANDS: usize = 64;
+
 /// Rows that may pass some predicates, by the terms that they have in an inverted index.
 #[derive(Debug)]
 pub struct TermSearch {
@@ -38,12 +41,24 @@ pub(super) struct TermTest {
     pub(super) operator: Operator,
     /// It sees no row.
     pub(super) operand: Compiled,
+    /// `operator ANY (operand)`.
+    pub(super) is_any: bool,
 }
 
 impl TermTest {
     pub(super) fn search(&self, operand: &Datum, eval: &EvalContext<'_>) -> Result<Search> {
-        self.class
-            .search(self.column, self.operator, operand, &|setting| trigram::threshold(&eval.call, setting))
+        self.search_with(operand, &|setting| trigram::threshold(&eval.call, setting))
+    }
+
+    fn search_with(&self, operand: &Datum, threshold: &dyn Fn(&str) -> f64) -> Result<Search> {
+        let search = |operand| self.class.search(self.column, self.operator, operand, threshold);
+        match operand {
+            Datum::Array(list) if self.is_any && list.items.len() > MAX_OPERANDS => Ok(Search::Everything),
+            Datum::Array(list) if self.is_any => {
+                list.items.iter().map(search).collect::<Result<Vec<_>>>().map(Search::any)
+            }
+            _ => search(operand),
+        }
     }
 }
 
@@ -153,17 +168,34 @@ impl Matcher<'_> {
                 [left, right] if !depends_on_rows(left) => self.call(expr, (right, Side::Right), left)?,
                 _ => None,
             },
+            ExprKind::ArrayOp { all: false, left, array, .. } if !depends_on_rows(array) => {
+                self.call(expr, (left, Side::Left), array)?
+            }
             _ => None,
         })
     }
 
     fn call(&self, call: &Expr, (indexed, side): (&Expr, Side), operand: &Expr) -> Result<Option<Predicate>> {
-        let ExprKind::Call { function, operator, .. } = &call.kind else { return Ok(None) };
+        let (ExprKind::Call { function, operator, .. } | ExprKind::ArrayOp { function, operator, .. }) =
+            &call.kind
+        else {
+            return Ok(None);
+        };
+        let is_any = matches!(call.kind, ExprKind::ArrayOp { .. });
         let registry = Registry::get();
         let Some(function) = registry.proc(*function) else { return Ok(None) };
         let is_equality = registry.operator(*operator).is_some_and(|row| row.name == "=");
         for column in self.columns.iter().filter(|column| self.is(indexed, column)) {
             let operator = match column.class {
+                class
+                    if is_any
+                        && !matches!(
+                            class,
+                            Class::Trigrams(_) | Class::Lexemes | Class::Document | Class::Paths
+                        ) =>
+                {
+                    None
+                }
                 Class::Whole(ty) => {
                     (is_equality && comparable(ty, operand.ty.oid)).then_some(Operator::Equals)
                 }
@@ -173,21 +205,15 @@ impl Matcher<'_> {
             };
             let Some(operator) = operator else { continue };
             let position = if let IndexSource::Column(at) = column.source { Some(at) } else { None };
-            let (column, class) = (column.place, column.class);
+            let (column, class, compiled) = (column.place, column.class, compile(operand, &|_| None)?);
+            let test = TermTest { column, position, class, operator, operand: compiled, is_any };
             // What a constant leaves open is better left to a scan, which can be shared among threads.
             if let ExprKind::Const(value) = &operand.kind
-                && matches!(class.search(column, operator, value, &|_| 1.0)?, Search::Everything)
+                && matches!(test.search_with(value, &|_| 1.0)?, Search::Everything)
             {
                 continue;
             }
-            let operand = compile(operand, &|_| None)?;
-            return Ok(Some(Predicate::Operator(Box::new(TermTest {
-                column,
-                position,
-                class,
-                operator,
-                operand,
-            }))));
+            return Ok(Some(Predicate::Operator(Box::new(test))));
         }
         Ok(None)
     }

@@ -16,7 +16,10 @@ impl Contents<'_> {
                 return None;
             }
             let operand = self.value(&test.operand)?;
-            let of_arrays = test.position.and_then(|at| self.share_by_elements(at, test.operator, &operand));
+            let of_arrays = test
+                .position
+                .filter(|_| !test.is_any)
+                .and_then(|at| self.share_by_elements(at, test.operator, &operand));
             of_arrays.or_else(|| Some(share(known?, &test.search(&operand, self.eval).ok()?)))
         })
     }
@@ -24,7 +27,9 @@ impl Contents<'_> {
     /// Of an operator that an index of all rows serves. The column's own statistics know equalities better.
     pub(super) fn share_by_terms(&self, predicate: &Expr) -> Option<f64> {
         let all = &self.statistics.as_ref().filter(|known| !known.terms.is_empty())?.terms;
-        let ExprKind::Call { operator, .. } = &predicate.kind else { return None };
+        let (ExprKind::Call { operator, .. } | ExprKind::ArrayOp { operator, .. }) = &predicate.kind else {
+            return None;
+        };
         Registry::get().operator(*operator).filter(|row| row.name != "=")?;
         let range = range_of(predicate)?;
         let is_known =

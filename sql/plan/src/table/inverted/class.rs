@@ -57,6 +57,9 @@ pub enum Operator {
     PathExists,
     PathMatches,
     Like,
+    Regex {
+        ignore_case: bool,
+    },
     /// Its bounding box overlaps that of the operand, which has this type.
     Intersects(Oid),
     /// With the setting that says how alike.
@@ -134,6 +137,8 @@ impl Class {
             (Document | Paths, "jsonb_path_match_opr", Left) => Operator::PathMatches,
             (Lexemes, "ts_match_vq", Left) | (Lexemes, "ts_match_qv", Right) => Operator::Matches,
             (Trigrams(_), "textlike" | "texticlike", Left) => Operator::Like,
+            (Trigrams(_), "textregexeq", Left) => Operator::Regex { ignore_case: false },
+            (Trigrams(_), "texticregexeq", Left) => Operator::Regex { ignore_case: true },
             (Trigrams(_), "similarity_op", _) => Operator::Alike(trigram::SIMILARITY),
             (Trigrams(_), "word_similarity_op", Right)
             | (Trigrams(_), "word_similarity_commutator_op", Left) => Operator::Alike(trigram::WORD),
@@ -222,6 +227,9 @@ impl Class {
             }
             (Operator::Like, Class::Trigrams(ctype)) => {
                 return Ok(words::like(column, ctype, text(operand)?));
+            }
+            (Operator::Regex { ignore_case }, Class::Trigrams(ctype)) => {
+                return Ok(words::regex(column, ctype, text(operand)?, ignore_case));
             }
             (Operator::Alike(setting), Class::Trigrams(ctype)) => {
                 return Ok(words::alike(column, ctype, text(operand)?, threshold(setting)));

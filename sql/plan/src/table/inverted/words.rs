@@ -5,6 +5,7 @@ use super::term::{LEXEME_PREFIX_BYTES, Term, of_lexeme};
 use crate::functions::trigram::{self, Trigram};
 use crate::types::locale::Ctype;
 use crate::types::textsearch::Query;
+use sql_types::regex::Substrings;
 
 /// `@@`. Weights, distances and words that must be missing are left to the check of each candidate.
 pub(super) fn matching(column: u8, query: &Query) -> Search {
@@ -22,6 +23,28 @@ pub(super) fn matching(column: u8, query: &Query) -> Search {
 /// `LIKE` and `ILIKE`.
 pub(super) fn like(column: u8, ctype: Ctype, pattern: &str) -> Search {
     Search::all(each(column, trigram::of_pattern(pattern, ctype)))
+}
+
+/// `~` and `~*`. The filter reports a malformed pattern.
+pub(super) fn regex(column: u8, ctype: Ctype, pattern: &str, ignore_case: bool) -> Search {
+    // As in a pattern of LIKE, a wildcard stands for what cannot be folded by itself.
+    let fold = |c: char| match c {
+        '\\' | 'σ' | 'ς' | 'Σ' => '_',
+        c if ctype.is_alphanumeric(c) => ctype.lower(c),
+        c => c,
+    };
+    let substrings = Substrings::of(pattern, ignore_case, &fold);
+    substrings.map_or(Search::Everything, |substrings| containing(column, ctype, &substrings))
+}
+
+fn containing(column: u8, ctype: Ctype, substrings: &Substrings) -> Search {
+    let each =
+        |parts: &[Substrings]| Vec::from_iter(parts.iter().map(|part| containing(column, ctype, part)));
+    match substrings {
+        Substrings::One(text) => like(column, ctype, &format!("%{text}%")),
+        Substrings::All(parts) => Search::all(each(parts)),
+        Substrings::Any(parts) => Search::any(each(parts)),
+    }
 }
 
 /// `%`, `<%` and `<<%`.
