@@ -93,7 +93,8 @@ pub(super) struct Runner {
     base: Arc<[Datum]>,
     memo: FxHashMap<Vec<u8>, Datum>,
     memo_bytes: usize,
-    rows: FxHashMap<Vec<u8>, Arc<Rows>>,
+    /// With their key. One set of rows may be large, so only the last is kept.
+    rows: Option<(Vec<u8>, Rows)>,
 }
 
 /// All rows of one run, for quantified comparisons.
@@ -113,15 +114,7 @@ impl Runner {
         context: Arc<TaskContext>,
         base: Arc<[Datum]>,
     ) -> Runner {
-        Runner {
-            sub,
-            plan,
-            context,
-            base,
-            memo: FxHashMap::default(),
-            memo_bytes: 0,
-            rows: FxHashMap::default(),
-        }
+        Runner { sub, plan, context, base, memo: FxHashMap::default(), memo_bytes: 0, rows: None }
     }
 
     /// The value of the subquery for the outer values; `left` is the left side of a quantified one.
@@ -130,24 +123,23 @@ impl Runner {
         tokio::task::coop::consume_budget().await;
         if self.sub.has_effects {
             self.memo.clear();
-            self.rows.clear();
+            self.rows = None;
         }
         let mut key = vec![];
         outer.iter().try_for_each(|v| opaque::try_encode(v, &mut key))?;
         if let SubPlanKind::Quantified { .. } = &self.sub.kind {
-            let rows = match self.rows.get(&key) {
-                Some(rows) => rows.clone(),
-                None => {
-                    // One set of rows may be large: only an uncorrelated subquery's is worth caching.
-                    self.rows.clear();
-                    let rows = Arc::new(self.quantified_rows(outer, left).await?);
-                    self.rows.insert(key, rows.clone());
-                    rows
-                }
-            };
-            return self.quantified(&rows, left);
+            // `memcmp` is slow on the dangling pointer of an empty key.
+            if let Some((_, rows)) = self.rows.as_ref().filter(|(known, _)| outer.is_empty() || *known == key)
+            {
+                return self.quantified(rows, left);
+            }
+            self.rows = None;
+            let rows = self.quantified_rows(outer, left).await?;
+            let value = self.quantified(&rows, left);
+            self.rows = Some((key, rows));
+            return value;
         }
-        if let Some(value) = self.memo.get(&key).or_else(|| self.sub.once.as_ref()?.get()) {
+        if let Some(value) = self.sub.once.as_ref().map_or_else(|| self.memo.get(&key), OnceLock::get) {
             return Ok(value.clone());
         }
         let value = self.compute(outer).await?;

@@ -13,8 +13,10 @@ use std::sync::Arc;
 /// What is known of the queries inside the statement, by their addresses.
 #[derive(Default)]
 pub(super) struct Memory {
-    /// Also by what they read of the row around them.
-    rows: FxHashMap<(usize, Vec<u8>), Arc<Vec<Row>>>,
+    /// In these keys, the address is followed by what the query reads of the row around it.
+    rows: FxHashMap<Vec<u8>, Arc<Vec<Row>>>,
+    /// The key that was looked up last, for its memory.
+    key: Vec<u8>,
     /// The values of those that read no row, for IN; a null has an empty key.
     sets: FxHashMap<usize, FxHashSet<Vec<u8>>>,
     streamed: FxHashSet<usize>,
@@ -197,16 +199,18 @@ impl Search<'_, '_> {
         let Some(reads) = &inner.reads else {
             return self.all_rows(&inner.query, row.clone(), max).await.map(Arc::new);
         };
-        let mut key = vec![];
-        for place in reads {
+        let key = &mut self.memory.key;
+        key.clear();
+        key.extend(address(inner).to_ne_bytes());
+        for place in reads.iter().filter(|place| **place >= self.params) {
             let value = row.get(*place).ok_or_else(|| SqlError::internal("a row without its columns"))?;
-            opaque::try_encode(value, &mut key)?;
+            opaque::try_encode(value, key)?;
         }
-        let key = (address(inner), key);
-        if let Some(rows) = self.memory.rows.get(&key) {
+        if let Some(rows) = self.memory.rows.get(key) {
             return Ok(rows.clone());
         }
-        self.bytes += key.1.len();
+        let key = key.clone();
+        self.bytes += key.len();
         let rows = Arc::new(self.all_rows(&inner.query, row.clone(), max).await?);
         if self.bytes <= MAX_BYTES || self.is_constant(inner) {
             self.memory.rows.insert(key, rows.clone());
