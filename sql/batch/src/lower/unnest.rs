@@ -6,7 +6,7 @@ mod mark;
 use super::{Lowerer, Rel, column};
 use crate::Result;
 use crate::ir::expand::FIRST_MADE;
-use crate::ir::{Expr, FromIndex, Query};
+use crate::ir::{Expr, ExprKind, FromIndex, Query};
 use crate::plan::decorrelate::{Decorrelated, SemiJoin, is_never_null};
 use crate::resources::error::from_df;
 use crate::types::TypeRef;
@@ -57,7 +57,9 @@ impl Lowerer {
         query: &Query,
         ty: TypeRef,
     ) -> Result<Option<Expr>> {
-        let Some(groups) = Decorrelated::of_aggregate(query, &self.env.catalog) else { return Ok(None) };
+        let Some((groups, default)) = Decorrelated::of_aggregate(query, &self.env.catalog) else {
+            return Ok(None);
+        };
         let (groups, predicates) = self.inner_side(rel, groups)?;
         let projected = rel.plan.schema().columns().into_iter().map(DfExpr::Column);
         let value = &groups.columns[0].name;
@@ -66,6 +68,10 @@ impl Lowerer {
             .and_then(|joined| joined.project(projected.chain([column(value)])))
             .and_then(LogicalPlanBuilder::build);
         rel.plan = plan.map_err(from_df)?;
-        Ok(Some(self.made(value, ty, &mut rel.scope)))
+        let value = self.made(value, ty, &mut rel.scope);
+        Ok(Some(match default {
+            Some(default) => Expr::new(ExprKind::Coalesce(vec![value, default]), ty),
+            None => value,
+        }))
     }
 }

@@ -7,6 +7,7 @@
 
 mod duplicates;
 
+use super::order::is_sortable;
 use super::predicate::{has_subquery, needs_guards};
 use super::pull_up::count;
 use super::table_read::has_volatile;
@@ -18,7 +19,7 @@ use crate::ir::{
 };
 use crate::plan::nested::all_of;
 use crate::registry::Registry;
-use crate::types::TypeRef;
+use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result};
 
 /// In a condition, the range whose columns are the outputs of the subquery.
@@ -110,8 +111,8 @@ impl Decorrelated {
     }
 
     /// Of one aggregate over the rows that equalities select. The query computes it for each group of these, as its first output.
-    /// It is the right side of a left join.
-    pub fn of_aggregate(query: &Query, catalog: &CatalogSnapshot) -> Option<Decorrelated> {
+    /// It is the right side of a left join. Also returns the value for a row without a group, unless that is null.
+    pub fn of_aggregate(query: &Query, catalog: &CatalogSnapshot) -> Option<(Decorrelated, Option<Expr>)> {
         let is_one_group = query.aggregated
             && query.group_by.is_empty()
             && query.grouping_sets.is_none()
@@ -121,16 +122,22 @@ impl Decorrelated {
             && query.limit.is_none()
             && query.offset.is_none()
             && matches!(query.distinct, Distinct::No);
-        if !is_one_group || !matches!(&query.targets[..], [output] if is_null_without_rows(&output.expr)) {
-            return None;
-        }
+        let ([output], true) = (&query.targets[..], is_one_group) else { return None };
+        let default = match is_null_without_rows(&output.expr) {
+            true => None,
+            // The join also computes the groups that no row asks for.
+            false if may_fail(&Query { targets: vec![], ..query.clone() }) || may_overflow(query) => {
+                return None;
+            }
+            false => Some(value_without_rows(&output.expr)?),
+        };
         let mut inner = Decorrelated::of_filter(query, catalog)?;
         if inner.conditions.is_empty() || inner.conditions.iter().any(|e| split_equality(e).is_none()) {
             return None;
         }
         inner.output_operands();
         inner.query.group_by = outputs(&inner.query).skip(1).cloned().collect();
-        Some(inner)
+        inner.query.group_by.iter().all(|key| is_sortable(key.ty.oid, catalog)).then_some((inner, default))
     }
 
     /// Takes the conjuncts that read the outer query out of WHERE and the inner joins. `None`: it is read elsewhere too.
@@ -215,6 +222,23 @@ fn may_fail(query: &Query) -> bool {
     may_fail
 }
 
+/// Whether an aggregate in the query can fail, as a sum of floats can.
+fn may_overflow(query: &Query) -> bool {
+    let overflows = |e: &Expr| {
+        let ExprKind::Aggregate(call) = &e.kind else { return false };
+        match Registry::get().proc(call.function).map(|row| row.name) {
+            Some("count" | "min" | "max") => false,
+            Some("sum" | "avg") => !matches!(e.ty.oid, Oid::INT8 | Oid::NUMERIC),
+            _ => true,
+        }
+    };
+    let mut found = false;
+    query.for_each_query(0, &mut |query, _| {
+        query.for_each_expr(&mut |e| found |= rewrite::any(e, &overflows))
+    });
+    found
+}
+
 fn reads_level(e: &Expr, level: u16) -> bool {
     rewrite::any(e, &|e| matches!(e.kind, ExprKind::Column(c) if c.levels_up == level))
 }
@@ -280,6 +304,32 @@ fn is_null_without_rows(e: &Expr) -> bool {
         }
         ExprKind::Cast { arg, .. } => is_null_without_rows(arg),
         _ => false,
+    }
+}
+
+/// The value of `count(…)` or `coalesce(sum(…), 0)` when there are no rows. With rows, neither is null.
+fn value_without_rows(e: &Expr) -> Option<Expr> {
+    let is_total = |aggregate: &Expr| {
+        let mut is_total = matches!(aggregate.kind, ExprKind::Aggregate(_));
+        aggregate.for_each_child(&mut |operand| is_total &= !needs_guards(operand));
+        is_total
+    };
+    match &e.kind {
+        ExprKind::Aggregate(call) if Registry::get().proc(call.function)?.name == "count" && is_total(e) => {
+            Some(Expr::constant(Datum::Int8(0), e.ty))
+        }
+        ExprKind::Cast { arg, .. } if (arg.ty.oid, e.ty.oid) == (Oid::INT8, Oid::INT4) => {
+            matches!(arg.kind, ExprKind::Aggregate(_)).then(|| value_without_rows(arg))??;
+            Some(Expr::constant(Datum::Int4(0), e.ty))
+        }
+        ExprKind::Coalesce(items) => match &items[..] {
+            [value, default] if is_total(value) && is_null_without_rows(value) => {
+                let is_computed = |e: &Expr| !matches!(e.kind, ExprKind::Const(_) | ExprKind::Cast { .. });
+                (!rewrite::any(default, &is_computed)).then(|| default.clone())
+            }
+            _ => None,
+        },
+        _ => None,
     }
 }
 

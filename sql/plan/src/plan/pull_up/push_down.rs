@@ -177,7 +177,9 @@ pub(in crate::plan) fn push_into(
 fn keeps_groups(predicate: &Expr, inner: &Query) -> bool {
     let is_among = |output: &Expr, keys: &[Expr]| keys.iter().any(|key| same_expr(key, output));
     let is_key = |output: &Expr| {
-        (!inner.is_grouped() || is_among(output, &inner.group_by))
+        // A column outside GROUP BY is an output only if its table's primary key is inside.
+        let is_column = matches!(output.kind, ExprKind::Column(_));
+        (!inner.is_grouped() || is_column || is_among(output, &inner.group_by))
             && inner.windows.iter().all(|window| is_among(output, &window.partition_by))
             && !matches!(&inner.distinct, Distinct::On(keys) if !is_among(output, keys))
     };
