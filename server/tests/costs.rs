@@ -147,6 +147,28 @@ async fn a_scan_of_a_large_table_takes_longer_than_planning_the_joins(client: &C
     assert_eq!(one(client, query).await, "60");
 }
 
+async fn work_that_needs_the_session_stays_in_the_row_executor(client: &Client) {
+    let function = "create function allowed(int) returns bool stable security definer language plpgsql as 'begin return $1 > 0; end'";
+    client.batch_execute(function).await.unwrap();
+    for query in [
+        "select count(*) from (select id from t where id <= 10000 for update) s",
+        "select count(*) from t where day < '2020-06-01' and allowed(plain)",
+    ] {
+        let runs = "select coalesce(sum(calls), 0) from pg_statement_history join pg_plans using (userid, dbid, queryid, planid)
+            where plan like 'batch:%' and plan ~ ' on t\\M'";
+        let before = one(client, runs).await;
+        query_rows(client, query).await.unwrap();
+        assert_eq!(one(client, runs).await, before, "{query}");
+    }
+}
+
+async fn a_write_does_not_count_on_a_columnar_copy(client: &Client) {
+    client.batch_execute("set phantom.executor = batch").await.unwrap();
+    let shown = plan(client, "delete from t a using t b where a.plain = b.id and a.day < '2020-02-15'").await;
+    assert!(shown.contains("by_day"), "{shown}");
+    client.batch_execute("reset phantom.executor").await.unwrap();
+}
+
 async fn both_executors_read_the_same_sample(client: &Client) {
     let sample = "select count(*), sum(id) from t tablesample system (5)";
     let repeatable = format!("{sample} repeatable (7) where plain < 500");
@@ -217,6 +239,8 @@ async fn access_paths_and_executors_are_chosen_by_cost() {
     queries_in_from_have_their_sizes_in_the_order_of_joins(&client).await;
     lookups_that_take_less_than_planning_the_joins_stay_in_the_row_executor(&client).await;
     a_scan_of_a_large_table_takes_longer_than_planning_the_joins(&client).await;
+    work_that_needs_the_session_stays_in_the_row_executor(&client).await;
+    a_write_does_not_count_on_a_columnar_copy(&client).await;
     both_executors_read_the_same_sample(&client).await;
     a_partial_index_is_not_narrowed_twice_by_one_column(&client).await;
     drop(client);

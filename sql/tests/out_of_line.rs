@@ -92,6 +92,31 @@ async fn only_statements_that_read_a_damaged_value_fail() {
             assert_eq!(client.error(read).await, "XX001", "{read}");
         }
     }
+    // The row executor fetches nothing for the rows that a page drops.
+    for page in [
+        "SELECT v FROM t ORDER BY n LIMIT 1",
+        "SELECT v FROM t ORDER BY -n OFFSET 1",
+        "SELECT v FROM t ORDER BY -k LIMIT 1 FOR UPDATE",
+        "SELECT DISTINCT ON (k > 0) v FROM t ORDER BY k > 0, n",
+        "SELECT a.v FROM t a JOIN t b ON b.n <> a.n ORDER BY b.k + 0 LIMIT 1",
+    ] {
+        assert_eq!(client.rows(page).await, "short!", "{page}");
+    }
+    assert_eq!(client.error("SELECT v FROM t ORDER BY -n LIMIT 1").await, "XX001");
+    // Nor for a null test.
+    for (test, expected) in [
+        ("SELECT v IS NULL FROM t WHERE k = 1", "f"),
+        ("SELECT k FROM t WHERE v IS NOT NULL AND n = 2", "1"),
+        ("SELECT count(v), count(*) FILTER (WHERE v IS NULL) FROM t", "2|0"),
+        ("SELECT count(b.v) FROM t a LEFT JOIN t b ON b.k = a.k - 1 GROUP BY a.v IS NULL", "1"),
+    ] {
+        assert_eq!(client.rows(test).await, expected, "{test}");
+    }
+    for read in
+        ["SELECT v IS NULL, length(v) FROM t WHERE k = 1", "SELECT count(v), count(DISTINCT v) FROM t"]
+    {
+        assert_eq!(client.error(read).await, "XX001", "{read}");
+    }
     client.rows("DELETE FROM t").await;
     assert!(value_keys(&node).await.is_empty());
 }

@@ -5,6 +5,7 @@
 //!   `distance_scan`: shapes in the order of their distance.
 //!   `catalog_read`: the same for system catalogs. `prune`: which partitions are read. `nearest`: searches of vector indexes.
 //!   `operand`: the values that keys are compared with. `custom`: expressions for the values of one execution.
+//!   `null_test`: the columns whose values need not be fetched.
 //! - `select`: SELECT of one table in the row executor. `query`: any other query, and the choice of its executor; `choose` decides
 //!   between the two. `nested`: the row executor's plans. `mixed`: its parts in a plan of the batch executor.
 //!   `join_tree`: the batch executor's joins; `lookup`: its reads by the keys of a join.
@@ -56,6 +57,7 @@ mod modify;
 mod modifying_cte;
 pub mod nearest;
 mod nested;
+mod null_test;
 mod operand;
 pub mod order;
 pub mod outline;

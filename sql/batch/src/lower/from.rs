@@ -466,6 +466,8 @@ impl Lowerer {
                 guards_first(&mut taken);
                 Reached { rest: taken.clone(), ..reach(&codec, range, &[], Indexes::Primary)? }
             }
+            // Columnar copies lack the keys of their rows.
+            false if wanted.contains(&ROW_KEY) => self.reach_for(ReaderKind::Row, &codec, range, &taken)?,
             false => self.reach(&codec, range, &taken)?,
         };
         if let Some(blocks) = blocks.filter(|_| !is_partition_tree && read.access.is_whole()) {
@@ -536,9 +538,19 @@ impl Lowerer {
         range: FromIndex,
         predicates: &[Expr],
     ) -> Result<Reached> {
+        self.reach_for(ReaderKind::of_batches(&self.env.view), codec, range, predicates)
+    }
+
+    fn reach_for(
+        &self,
+        reader: ReaderKind,
+        codec: &Arc<TableCodec>,
+        range: FromIndex,
+        predicates: &[Expr],
+    ) -> Result<Reached> {
         let (env, eval) = (&self.env, self.env.eval(&self.client));
         let contents = Contents::of(&env.session.node.statistics, &env.view, codec, &eval)?;
-        reach_cheapest(codec, range, predicates, &contents, ReaderKind::of_batches(&env.view))
+        reach_cheapest(codec, range, predicates, &contents, reader)
     }
 
     /// Predicates of a scan in their order: those that cannot fail pass over whole columns; from the first other one on they

@@ -29,6 +29,8 @@ pub struct TableRead {
     pub wanted: Vec<usize>,
     /// See `Wanted`. In an index-only scan the other columns may be null.
     pub(super) outputs: Vec<usize>,
+    /// See `Wanted`. Their out-of-line values need not be fetched.
+    pub null_tested: Vec<usize>,
     /// Those of `wanted` that are `outputs` or `filtered`, if that leaves any out.
     pub(super) needed: Option<Vec<usize>>,
     /// Whether rows come in the requested order.

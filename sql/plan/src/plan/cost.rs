@@ -37,6 +37,11 @@ const BATCH_VALUE: f64 = 0.0015;
 pub(super) const BATCH_PAIR: f64 = 0.2;
 /// A correlated subquery that the batch executor runs again for a row, as under LATERAL or with a LIMIT.
 pub(super) const BATCH_APPLY: f64 = 1000.0;
+/// A row lock or a call that a worker of the batch executor requests from the session's thread.
+pub(super) const BATCH_REQUEST: f64 = 200.0;
+/// A byte of an out-of-line value, and the mean width from which a column is taken to have such values.
+const LARGE_BYTE: f64 = 0.01;
+const LARGE_WIDTH: f64 = 2048.0;
 /// Planning for the batch executor, and starting it.
 pub(super) const BATCH_START: f64 = 12_288.0;
 /// What each further item of FROM adds to that: DataFusion plans a join again for each execution, in about a millisecond.
@@ -162,6 +167,11 @@ impl Contents<'_> {
         if access.is_whole() { scan } else { scan.min(self.cost(access, ReaderKind::Row).0 + joined) }
     }
 
+    /// Of fetching one row's value of a column, by its number.
+    pub(super) fn cost_of_large_value(&self, number: i16) -> f64 {
+        self.width(number).filter(|width| *width >= LARGE_WIDTH).map_or(0.0, |width| width * LARGE_BYTE)
+    }
+
     /// What a read costs in addition if another node has the rows, after its first round trip. A scan gets them in pages. A row that
     /// an index or a list names takes a round trip of its own.
     pub(super) fn network_cost(&self, access: &Access) -> f64 {
@@ -264,7 +274,11 @@ impl TableRead {
     ) -> Result<TableRead> {
         let mut filter = request.filter.clone();
         rewrite::expr(&mut filter, 0, &mut |e, _| fold_once(e, eval))?;
-        let wanted = Wanted { all: self.wanted.clone(), outputs: self.outputs.clone() };
+        let wanted = Wanted {
+            all: self.wanted.clone(),
+            outputs: self.outputs.clone(),
+            null_tested: self.null_tested.clone(),
+        };
         let mut read =
             choose(&self.codec, request.range, Some(&filter), &request.order_by, self.limited, wanted)?;
         Ok(match read.cheapest_rival(contents) {

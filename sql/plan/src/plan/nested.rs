@@ -8,6 +8,7 @@
 //! 1. Rewrites: `cte` inlines WITH queries, `union` makes an item of a set operation, `sets` of functions that return sets, `extremes`
 //!    turns `min` and `max` into first rows. `full_join` gives a FULL JOIN a query of its own. `locking` says which subqueries may lock rows below a LIMIT.
 //! 2. `from` lists items and predicates, with `semi_join` and `lift` for subqueries in WHERE and `equality` for what follows.
+//!    `deferred` picks the large values that are fetched after the limit, or never.
 //! 3. `order` searches the join orders. `step` joins one item by lookups or a hash table, `path` finds its access paths, and
 //!    `planner` has the sizes. The result is in the types of `source`.
 //! 4. `subplans` plans the other subqueries and the `calls` of functions, `group` aggregates, `window` window functions, and `estimate` adds up
@@ -16,6 +17,7 @@
 mod calls;
 mod catalog_columns;
 mod cte;
+mod deferred;
 mod equality;
 mod estimate;
 mod extremes;
@@ -295,16 +297,18 @@ fn plan(planner: &Planner<'_>, query: &Query, given: usize, demand: Demand) -> R
         return Ok(None);
     }
     join.sample = sample;
+    let defers_inner = !rest.is_grouped()
+        && rest.windows.is_empty()
+        && !matches!(rest.distinct, Distinct::All)
+        && !rest.order_by.iter().any(|key| has_subplan(&key.expr));
+    deferred::find_null_tested(&mut join, &rest);
+    deferred::defer_large_values(&mut join, &rest, defers_inner, catalog)?;
     let found = estimate::cheapest(planner, &join, &rest, demand)?;
     let found = found.filter(|(_, estimate)| locked == LockedBelowLimit::Nothing || !estimate.can_stop_early);
     let Some((steps, mut estimate)) = found else { return Ok(None) };
     rest.ctes.clear();
     let is_approximate =
         estimate.presorted > 0 && rest.limit.is_some() && join.distance_key(&rest, catalog).is_some();
-    let defers_inner = !rest.is_grouped()
-        && rest.windows.is_empty()
-        && !matches!(rest.distinct, Distinct::All)
-        && !rest.order_by.iter().any(|key| has_subplan(&key.expr));
     let mut subplan_builder = SubPlanBuilder::new(planner, join.width);
     subplan_builder.loops = demand.loops * estimate.joined_rows();
     let (pinned, late): (Vec<Expr>, Vec<Expr>) =
@@ -447,7 +451,7 @@ fn operands(call: &Expr) -> &[Expr] {
     }
 }
 
-fn has_subplan(expr: &Expr) -> bool {
+pub(super) fn has_subplan(expr: &Expr) -> bool {
     rewrite::any(expr, &|e| matches!(e.kind, ExprKind::Subquery(_)) || calls::is_call(e))
 }
 

@@ -89,8 +89,11 @@ impl PartitionTreeRead {
             let positions = |of_model: &[usize]| -> Result<Vec<usize>> {
                 of_model.iter().map(|at| columns.position(*at).ok_or_else(no_column)).collect()
             };
-            let wanted =
-                Wanted { all: positions(&self.model.wanted)?, outputs: positions(&self.model.outputs)? };
+            let wanted = Wanted {
+                all: positions(&self.model.wanted)?,
+                outputs: positions(&self.model.outputs)?,
+                null_tested: positions(&self.model.null_tested)?,
+            };
             let mut read = choose(&codec, FromIndex(0), filter.as_ref(), &order_by, self.limited, wanted)?;
             if let Some(key) = order_by.first().filter(|_| self.is_by_distance) {
                 read.nearest =

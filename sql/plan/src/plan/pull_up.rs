@@ -17,6 +17,7 @@ mod secured;
 mod shared_cte;
 
 pub use enclose::{enclose, expand_joins};
+pub(super) use join_removal::is_unique_lookup;
 pub(super) use limit::{count, rows_reached};
 pub(super) use outer_join::{reduce_outer_joins, required_by};
 pub(super) use push_down::{is_secured_table, push_into};

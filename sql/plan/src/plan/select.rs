@@ -2,6 +2,7 @@
 
 use super::QueryPlan;
 use super::access::{Access, TableRead};
+use super::null_test::for_each_null_tested;
 use super::table_read::{Order, Wanted, choose_if, has_volatile, slot_of};
 use crate::Result;
 use crate::catalog::{CatalogSnapshot, Descriptor, NEXTVAL};
@@ -67,8 +68,13 @@ pub fn plan_select(query: &Query, catalog: &CatalogSnapshot) -> Result<Option<Se
     let width = codec.width();
     let wanted = wanted_columns(visible.clone().chain(&query.filter), range, width);
     let Some(all) = wanted else { return Ok(None) };
-    let outputs = wanted_columns(visible.clone(), range, width).filter(|_| query.locking.is_empty());
-    let wanted = Wanted { outputs: outputs.unwrap_or_else(|| all.clone()), all };
+    let wanted = match wanted_columns(visible.clone(), range, width).filter(|_| query.locking.is_empty()) {
+        Some(outputs) => {
+            let null_tested = null_tested_columns(visible.clone().chain(&query.filter), range, width);
+            Wanted { all, outputs, null_tested }
+        }
+        None => all.into(),
+    };
     let (filter, limited) = (query.filter.as_ref(), query.limit.is_some());
     let Some(read) = choose_if(&codec, range, filter, &query.order_by, limited, wanted, Order::Required)?
     else {
@@ -187,6 +193,28 @@ pub(super) fn wanted_columns<'e>(
         });
     }
     plain.then_some(wanted)
+}
+
+/// Positions of the columns that the expressions read only in null tests.
+fn null_tested_columns<'e>(
+    exprs: impl Iterator<Item = &'e Expr> + Clone,
+    range: FromIndex,
+    width: usize,
+) -> Vec<usize> {
+    let slot = |e: &Expr| match e.kind {
+        ExprKind::Column(column) => slot_of(column, range, width),
+        _ => None,
+    };
+    let mut tested: Vec<usize> = vec![];
+    exprs.clone().for_each(|e| for_each_null_tested(e, &mut |operand| tested.extend(slot(operand))));
+    if tested.is_empty() {
+        return tested;
+    }
+    let mut other_uses = vec![0_usize; width];
+    exprs.for_each(|e| e.walk(&mut |e| slot(e).into_iter().for_each(|at| other_uses[at] += 1)));
+    tested.iter().for_each(|at| other_uses[*at] -= 1);
+    tested.retain(|at| other_uses[*at] == 0);
+    tested
 }
 
 /// The arguments of the calls of `nextval` in expressions. Those that depend on a row are left out:

@@ -188,6 +188,11 @@ impl<'a> Contents<'a> {
         count.max(1.0)
     }
 
+    /// The mean bytes of a column in a row.
+    pub(super) fn width(&self, number: i16) -> Option<f64> {
+        self.column(number).map(|known| f64::from(known.width) * (1.0 - known.null_fraction))
+    }
+
     pub(super) fn is_analyzed(&self) -> bool {
         self.statistics.is_some()
     }

@@ -92,7 +92,7 @@ pub(super) fn choose_if(
     filter: Option<&Expr>,
     order_by: &[SortKey],
     limited: bool,
-    Wanted { all: wanted, outputs }: Wanted,
+    wanted: Wanted,
     order: Order,
 ) -> Result<Option<TableRead>> {
     let conjuncts = filter.map(conjuncts_of).unwrap_or_default();
@@ -102,7 +102,7 @@ pub(super) fn choose_if(
         conjuncts: &conjuncts,
         order_by,
         indexes: Indexes::All,
-        outputs: Some(&outputs),
+        wanted: Some(&wanted),
     };
     let (planned, others) = chooser.planned(limited)?;
     if order == Order::Required && !chooser.is_ordered(&planned.access) {
@@ -110,10 +110,10 @@ pub(super) fn choose_if(
     }
     let guards = chooser.guards(&planned);
     let consumed = planned.consumed.clone();
-    let mut read = chooser.read(planned, &[], limited, wanted.clone())?;
+    let mut read = chooser.read(planned, &[], limited)?;
     for other in others.into_iter().filter(|other| chooser.is_narrow(other)) {
         if !read.ordered || chooser.is_ordered(&other.access) {
-            let rival = chooser.read(other, &guards, limited, read.wanted.clone())?;
+            let rival = chooser.read(other, &guards, limited)?;
             read.rivals.push(rival);
         } else if !matches!(other.access, Access::Skip { .. }) {
             read.forgoes_index |= other.consumed.iter().any(|at| !consumed.contains(at));
@@ -175,7 +175,7 @@ pub(super) fn costed(
         conjuncts,
         order_by,
         indexes: Indexes::All,
-        outputs: Some(&wanted.outputs),
+        wanted: Some(wanted),
     };
     let (planned, others) = chooser.planned(false)?;
     let guards = chooser.guards(&planned);
@@ -199,13 +199,7 @@ pub(super) fn costed(
     let sorted = sorted.min_by(|a, b| cost(a).total_cmp(&cost(b)).then(presorted(b).cmp(&presorted(a))));
     let costed = |choice: Choice| -> Result<Costed> {
         let (cost, presorted, bounds) = (cost(&choice), presorted(&choice), choice.consumed.clone());
-        Ok(Costed {
-            read: chooser.read(choice, &guards, false, wanted.all.clone())?,
-            cost,
-            rows,
-            presorted,
-            bounds,
-        })
+        Ok(Costed { read: chooser.read(choice, &guards, false)?, cost, rows, presorted, bounds })
     };
     Ok((costed(cheapest)?, sorted.map(costed).transpose()?))
 }
@@ -217,7 +211,7 @@ pub(super) fn sortable_keys(
     order_by: &[SortKey],
 ) -> Result<usize> {
     let chooser =
-        Chooser { codec, range: FromIndex(0), conjuncts, order_by, indexes: Indexes::All, outputs: None };
+        Chooser { codec, range: FromIndex(0), conjuncts, order_by, indexes: Indexes::All, wanted: None };
     Ok(chooser.choices()?.iter().map(|choice| chooser.order(&choice.access).0).max().unwrap_or(0))
 }
 
@@ -236,8 +230,8 @@ pub fn reach(
     indexes: Indexes,
 ) -> Result<Reached> {
     let conjuncts: Vec<&Expr> = conjuncts.iter().collect();
-    let chooser = Chooser { codec, range, conjuncts: &conjuncts, order_by: &[], indexes, outputs: None };
-    Ok(chooser.reach(chooser.planned(false)?.0, &[], false, vec![]))
+    let chooser = Chooser { codec, range, conjuncts: &conjuncts, order_by: &[], indexes, wanted: None };
+    Ok(chooser.reach(chooser.planned(false)?.0, &[], false))
 }
 
 /// As `reach`, by the access path that costs least for these very values.
@@ -280,11 +274,11 @@ fn reach_by(
 ) -> Result<Reached> {
     let conjuncts: Vec<&Expr> = conjuncts.iter().collect();
     let chooser =
-        Chooser { codec, range, conjuncts: &conjuncts, order_by: &[], indexes: Indexes::All, outputs: None };
+        Chooser { codec, range, conjuncts: &conjuncts, order_by: &[], indexes: Indexes::All, wanted: None };
     let (planned, mut others) = chooser.planned(false)?;
     Ok(match other(&planned, &others) {
-        Some(at) => chooser.reach(others.swap_remove(at), &chooser.guards(&planned), false, vec![]),
-        None => chooser.reach(planned, &[], false, vec![]),
+        Some(at) => chooser.reach(others.swap_remove(at), &chooser.guards(&planned), false),
+        None => chooser.reach(planned, &[], false),
     })
 }
 
@@ -295,8 +289,8 @@ struct Chooser<'a> {
     conjuncts: &'a [&'a Expr],
     order_by: &'a [SortKey],
     indexes: Indexes,
-    /// See `Wanted`. `None`: the reader has its own.
-    outputs: Option<&'a [usize]>,
+    /// `None`: the reader has its own.
+    wanted: Option<&'a Wanted>,
 }
 
 /// An access with the conjuncts that it goes by, and how narrow it is.
@@ -315,12 +309,12 @@ impl Chooser<'_> {
     }
 
     /// With its filters.
-    fn read(&self, choice: Choice, first: &[usize], limited: bool, wanted: Vec<usize>) -> Result<TableRead> {
-        let Reached { mut read, mut rest, .. } = self.reach(choice, first, limited, wanted);
+    fn read(&self, choice: Choice, first: &[usize], limited: bool) -> Result<TableRead> {
+        let Reached { mut read, mut rest, .. } = self.reach(choice, first, limited);
         rest.retain(|conjunct| !read.skips(conjunct, self.range));
         read.recheck = if rest.len() == self.conjuncts.len() { None } else { self.whole_filter()? };
         read.filtered = super::select::wanted_columns(rest.iter(), self.range, self.codec.width());
-        if let (Some(outputs), Some(filtered)) = (self.outputs, &read.filtered) {
+        if let (Some(Wanted { outputs, .. }), Some(filtered)) = (self.wanted, &read.filtered) {
             let is_needed = |column: &usize| outputs.contains(column) || filtered.contains(column);
             let leaves_out = outputs.len() < read.wanted.len() && !read.wanted.iter().all(is_needed);
             read.needed = leaves_out.then(|| read.wanted.iter().copied().filter(is_needed).collect());
@@ -333,7 +327,7 @@ impl Chooser<'_> {
         Ok(read)
     }
 
-    fn reach(&self, choice: Choice, first: &[usize], limited: bool, wanted: Vec<usize>) -> Reached {
+    fn reach(&self, choice: Choice, first: &[usize], limited: bool) -> Reached {
         let Choice { access, mut consumed, .. } = choice;
         let (presorted, direction) = self.order(&access);
         let has_candidates = matches!(access, Access::Terms(_) | Access::Skip { .. })
@@ -349,6 +343,7 @@ impl Chooser<'_> {
         consumed.dedup();
         let bounds = consumed.iter().map(|at| self.conjuncts[*at].clone()).collect();
         let (codec, rivals) = (self.codec.clone(), vec![]);
+        let Wanted { all: wanted, outputs, null_tested } = self.wanted.cloned().unwrap_or_default();
         let read = TableRead {
             codec,
             access,
@@ -358,7 +353,8 @@ impl Chooser<'_> {
             needed: None,
             recheck: None,
             wanted,
-            outputs: self.outputs.unwrap_or_default().to_vec(),
+            outputs,
+            null_tested,
             ordered: presorted == self.order_by.len(),
             limited,
             rivals,

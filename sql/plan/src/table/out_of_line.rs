@@ -24,7 +24,7 @@ static THRESHOLD: LazyLock<usize> = LazyLock::new(|| {
     lowered.unwrap_or(MIN_BYTES).clamp(1, MIN_BYTES)
 });
 
-/// Stands for an out-of-line value that an UPDATE or DELETE has not fetched. No such column has this type, so the encoder
+/// Stands for an out-of-line value that a statement has not fetched. No such column has this type, so the encoder
 /// rejects it.
 pub const UNFETCHED: Datum = Datum::Bool(false);
 

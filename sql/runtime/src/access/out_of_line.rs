@@ -7,7 +7,7 @@ use crate::catalog::feature::OUT_OF_LINE_VALUES;
 use crate::expr::EvalContext;
 use crate::node::SqlNode;
 use crate::plan::TableRead;
-use crate::table::{LargeValue, TableCodec, is_out_of_line};
+use crate::table::{LargeValue, TableCodec, UNFETCHED, is_out_of_line};
 use crate::types::Datum;
 use crate::{Result, SqlError, txn_error};
 use bytes::Bytes;
@@ -125,12 +125,28 @@ pub async fn decode_if_passes(
     eval: &EvalContext<'_>,
     values: &mut [Datum],
 ) -> Result<bool> {
-    let (source, tested) = (ValueSource::View(view), read.filter_columns());
-    source.decode(&read.codec, stored, tested, values).await?;
+    decode_without(read, &read.null_tested, view, stored, eval, values).await
+}
+
+/// The same. Those of the `skipped` columns that are out of line are left `UNFETCHED`.
+pub async fn decode_without(
+    read: &TableRead,
+    skipped: &[usize],
+    view: &ReadView,
+    stored: Stored<'_>,
+    eval: &EvalContext<'_>,
+    values: &mut [Datum],
+) -> Result<bool> {
+    let is_skipped = |column: &usize| skipped.contains(column) && is_out_of_line(stored.1, &[*column]);
+    skipped.iter().copied().filter(is_skipped).for_each(|column| values[column] = UNFETCHED);
+    let source = ValueSource::View(view);
+    let tested = Vec::from_iter(read.filter_columns().iter().copied().filter(|column| !is_skipped(column)));
+    source.decode(&read.codec, stored, &tested, values).await?;
     if !read.filter.as_ref().map_or(Ok(true), |filter| filter.passes(eval, values))? {
         return Ok(false);
     }
-    let others = Vec::from_iter(read.wanted.iter().copied().filter(|column| !tested.contains(column)));
+    let others = read.wanted.iter().copied().filter(|column| !tested.contains(column) && !is_skipped(column));
+    let others = Vec::from_iter(others);
     source.decode(&read.codec, stored, &others, values).await.map(|()| true)
 }
 

@@ -166,9 +166,10 @@ impl<'a> Printer<'a> {
             Some(Scope::Query(query, names, columns)) => {
                 let column = columns.resolved(query, column);
                 let shown = columns.name(query, column.range, column.column);
-                if let Some(shown) =
-                    shown.filter(|_| columns.is_unnamed(query, column.range) || self.omits_prefix(query))
-                {
+                // The planner's own subqueries have no name.
+                let is_unnamed = columns.is_unnamed(query, column.range)
+                    || names.get(column.range.0 as usize).is_some_and(String::is_empty);
+                if let Some(shown) = shown.filter(|_| is_unnamed || self.omits_prefix(query)) {
                     return quote_identifier(shown);
                 }
                 let name = names

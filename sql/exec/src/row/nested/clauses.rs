@@ -80,6 +80,7 @@ impl Search<'_, '_> {
     pub(super) fn next_rows<'f>(&'f mut self, run: &'f mut Run<'_>) -> Finding<'f, Option<Vec<Row>>> {
         Box::pin(async move {
             let (query, mut given, since) = (run.query, vec![], self.measurements.now());
+            let mut fetched = 0;
             while run.wants_rows() && given.is_empty() && run.join.is_some() {
                 let part = match &query.groups {
                     Some(plan) => Box::pin(self.next_groups(run, plan)).await?,
@@ -106,11 +107,18 @@ impl Search<'_, '_> {
                     let row = self.locked(query, row, ready.as_slice(), wanted).await?;
                     self.measurements.add(query, Stage::Locks, since, usize::from(row.is_some()));
                     let Some(mut row) = row else { continue };
+                    if run.skip > 0 && !query.inner.iter().any(NestedSubPlan::is_volatile) {
+                        run.skip -= 1;
+                        continue;
+                    }
+                    if !self.deferred.is_empty() {
+                        let bytes = Box::pin(self.fetch_deferred(query, &mut row)).await?;
+                        fetched += bytes;
+                        self.hold_bytes(bytes)?;
+                    }
                     if run.skip > 0 {
                         run.skip -= 1;
-                        if query.inner.iter().any(NestedSubPlan::is_volatile) {
-                            self.eval_subplans(&query.inner, std::slice::from_mut(&mut row)).await?;
-                        }
+                        self.eval_subplans(&query.inner, std::slice::from_mut(&mut row)).await?;
                         continue;
                     }
                     if query.defers_inner && !query.inner.is_empty() {
@@ -124,6 +132,8 @@ impl Search<'_, '_> {
                     run.left = run.left.saturating_sub(1);
                 }
             }
+            // Whoever keeps the rows counts them.
+            self.bytes -= fetched;
             self.measurements.add(query, Stage::Result, since, given.len());
             self.measurements.sample(query, Stage::Result, given.iter().cloned());
             Ok((!given.is_empty()).then_some(given))

@@ -11,7 +11,6 @@ use super::{Found, Row, Search, Stage};
 use crate::access::CatalogSource;
 use crate::access::child_tables::read_of;
 use crate::access::instrument::Measured;
-use crate::access::out_of_line::decode_if_passes;
 use crate::access::read::{Cursor, lookup, whole_key};
 use crate::access::shown_writer;
 use crate::expr::SetFunction;
@@ -401,20 +400,6 @@ impl Search<'_, '_> {
     ) -> Result<Option<Tuple>> {
         // A sample shows the columns of the index condition too.
         let passes = decode_and_test(read, &read.wanted, (key, bytes), &self.over(row), values)?;
-        passes.then(|| stored_tuple((table, read), key, values)).transpose()
-    }
-
-    /// The same for a row with a wanted value out of line.
-    async fn fetched_tuple(
-        &mut self,
-        (table, read): (&NestedTable, &TableRead),
-        (key, bytes): (&[u8], &[u8]),
-        row: &Row,
-        values: &mut [Datum],
-    ) -> Result<Option<Tuple>> {
-        self.cx.cancel.check()?;
-        let eval = self.over(row);
-        let passes = decode_if_passes(read, &self.view, (key, bytes), &eval, values).await?;
         passes.then(|| stored_tuple((table, read), key, values)).transpose()
     }
 

@@ -8,11 +8,11 @@ use super::path::distinct;
 use super::planner::{Cost, Demand, Planner};
 use super::source::JoinStep;
 use super::step::Steps;
-use super::subplans::NestedSubPlan;
+use super::subplans::{NestedSubPlan, SubPlanKind};
 use crate::Result;
 use crate::bind::{conjuncts_of, same_expr};
 use crate::ir::{Distinct, Expr, Query};
-use crate::plan::cost::{BATCH_APPLY, BATCH_ROW, ROW};
+use crate::plan::cost::{BATCH_APPLY, BATCH_REQUEST, BATCH_ROW, ROW};
 use crate::plan::nearest::distance_key;
 use crate::plan::pull_up::count;
 use crate::plan::select::is_scalar;
@@ -84,6 +84,8 @@ pub(super) fn cheapest(
         batch_cost += (outer_rows - 1.0) * steps.batch_cost_per_row(joined)?;
         finished.push(step);
     }
+    let locks = join.items.iter().filter(|item| item.lock.is_some()).count();
+    batch_cost += locks as f64 * wanted.map_or(all_rows, |rows| rows.min(all_rows)) * BATCH_REQUEST;
     let presorted = plan.presorted.min(usable);
     let sets = query.grouping_sets.as_ref().map_or(1, Vec::len);
     batch_cost += joined_rows * BATCH_ROW * sets.saturating_sub(1) as f64;
@@ -174,7 +176,11 @@ impl Estimate {
             self.joined.once += subplan.cost.once;
             self.joined.run += rows * (ROW + subplan.cost.startup + subplan.cost.run);
             let Some(query) = subplan.query() else {
-                self.batch_cost += rows * subplan.cost.run * BATCH_CALL;
+                self.batch_cost += rows
+                    * match subplan.kind {
+                        SubPlanKind::Function { has_own_session: true, .. } => BATCH_REQUEST,
+                        _ => subplan.cost.run * BATCH_CALL,
+                    };
                 continue;
             };
             let runs_again = query.limit.is_some() && subplan.cost.startup + subplan.cost.run > 0.0;

@@ -4,7 +4,7 @@ use super::calls::{has_call, is_indexed, is_pinned};
 use super::catalog_columns::settle_system_columns;
 use super::equality::derived;
 use super::full_join::{has_full_join, isolate};
-use super::lift::{guard, lift, subjects};
+use super::lift::{guard, lift, lift_lookups, subjects};
 use super::semi_join::semi_join;
 use super::{all_of, has_subplan, parameter};
 use crate::bind::conjuncts_of;
@@ -34,6 +34,10 @@ pub(super) struct Item {
     pub(super) at: usize,
     /// How often the query and its derived predicates name each of these columns.
     pub(super) references: Vec<usize>,
+    /// See `NestedTable::deferred`.
+    pub(super) deferred: Vec<usize>,
+    /// Places in `columns` of those that nothing reads but null tests.
+    pub(super) null_tested: Vec<usize>,
     /// The items that it reads, itself or in its ON.
     pub(super) needs: Items,
     /// The places in the row that it reads itself.
@@ -330,6 +334,7 @@ fn lift_subqueries(
         let subjects = subjects(predicate);
         if !subjects.is_empty() {
             lift(predicate, if may_lock { &all } else { &subjects }, first, &mut items)?;
+            lift_lookups(predicate, first, &mut items, catalog)?;
         }
     }
     for entry in &mut query.ranges {
@@ -388,6 +393,8 @@ fn place_columns(query: &mut Query, open: &mut [Open], given: usize) -> Result<O
             columns: columns.clone(),
             at,
             references: vec![],
+            deferred: vec![],
+            null_tested: vec![],
             needs: 0,
             reads,
             lock,

@@ -4,7 +4,14 @@
 use super::calls::{has_call, is_call};
 use super::{all_of, has_subplan};
 use crate::Result;
-use crate::ir::{Expr, ExprKind, FromEntry, FromIndex, FromKind, Query, Rewrite, Target, rewrite};
+use crate::catalog::CatalogSnapshot;
+use crate::ir::{
+    Expr, ExprKind, FromEntry, FromIndex, FromKind, Query, Rewrite, SubqueryKind, Target, rewrite,
+};
+use crate::plan::pull_up::is_unique_lookup;
+
+/// Each item lengthens the search for a join order. A page by three keys has six lookups.
+const MAX_LOOKUPS: usize = 6;
 
 /// Replaces the subqueries that are operands of a call; what is deeper may not be evaluated at all. A subquery that references
 /// the rows of one of the `subjects` stays. New items are numbered from `first` on.
@@ -27,12 +34,42 @@ pub(super) fn lift(
         if !(matches!(value.kind, ExprKind::Subquery(_)) || has_call(value)) || reads(operand, subjects)? {
             continue;
         }
-        let result = Expr::column(FromIndex((first + items.len()) as u32), 1, operand.ty);
-        let mut lifted = std::mem::replace(operand, result);
-        rewrite::sink(&mut lifted, 1)?;
-        items
-            .push(FromEntry::of_query(Query { targets: vec![Target::of(lifted)], ..Query::default() }, true));
+        make_item(operand, first, items)?;
     }
+    Ok(())
+}
+
+/// As `lift`, for the comparisons under AND and OR, which may not be evaluated at all. So it takes only lookups that cannot fail,
+/// as in `a < (SELECT a … WHERE id = $1) OR (a = (SELECT a …) AND id < $1)`, the page after a row.
+pub(super) fn lift_lookups(
+    e: &mut Expr,
+    first: usize,
+    items: &mut Vec<FromEntry>,
+    catalog: &CatalogSnapshot,
+) -> Result<()> {
+    let is_lookup = |e: &&mut Expr| {
+        let ExprKind::Subquery(subquery) = &e.kind else { return false };
+        matches!(subquery.kind, SubqueryKind::Scalar)
+            && !subquery.query.is_correlated()
+            && subquery.query.properties(Some(catalog)).allows(Rewrite::Unguard)
+            && is_unique_lookup(&subquery.query, catalog)
+    };
+    match &mut e.kind {
+        ExprKind::And(parts) | ExprKind::Or(parts) => {
+            parts.iter_mut().try_for_each(|part| lift_lookups(part, first, items, catalog))
+        }
+        ExprKind::Call { args, .. } if items.len() < MAX_LOOKUPS => {
+            args.iter_mut().filter(is_lookup).try_for_each(|operand| make_item(operand, first, items))
+        }
+        _ => Ok(()),
+    }
+}
+
+fn make_item(operand: &mut Expr, first: usize, items: &mut Vec<FromEntry>) -> Result<()> {
+    let result = Expr::column(FromIndex((first + items.len()) as u32), 1, operand.ty);
+    let mut lifted = std::mem::replace(operand, result);
+    rewrite::sink(&mut lifted, 1)?;
+    items.push(FromEntry::of_query(Query { targets: vec![Target::of(lifted)], ..Query::default() }, true));
     Ok(())
 }
 

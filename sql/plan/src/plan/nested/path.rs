@@ -169,6 +169,7 @@ impl Request<'_> {
                 .map(|(number, _)| *number)
                 .filter(|number| *number < 0)
                 .collect(),
+            deferred: self.item.deferred.clone(),
             filter: filter.as_ref().map(constant).transpose()?,
             order: sort_keys(&self.order_by[..if is_merged { presorted } else { 0 }])?,
             step,
@@ -203,7 +204,8 @@ impl Request<'_> {
         }
         let all = self.wanted();
         let outputs = (0..all.len()).filter(|at| in_own[*at] != references[*at]).map(|at| all[at]).collect();
-        Wanted { all, outputs }
+        let null_tested = self.item.null_tested.iter().map(|at| all[*at]).collect();
+        Wanted { all, outputs, null_tested }
     }
 
     /// An expression with the item's columns as those of range 0; `None`: it reads a system column.
@@ -316,7 +318,12 @@ impl Request<'_> {
     fn batch_cost(&self, contents: &Contents<'_>, access: &Access, rows: f64) -> f64 {
         let all = &self.item.columns;
         let columns = all.iter().all(|(number, _)| *number != ROW_KEY).then_some(all.len());
-        BATCH_TABLE + contents.cost_in_batches(access, columns, rows, self.planner.batch_reader())
+        // The batch executor fetches them all.
+        let spared = self.item.deferred.iter().chain(&self.item.null_tested);
+        let values: f64 = spared.map(|at| contents.cost_of_large_value(all[*at].0)).sum();
+        BATCH_TABLE
+            + contents.cost_in_batches(access, columns, rows, self.planner.batch_reader())
+            + values * if access.is_whole() { contents.rows } else { rows }
     }
 
     /// A row that a join finds by its key is likely to meet the join's other predicates: they repeat what the key says.

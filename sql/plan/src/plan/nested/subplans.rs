@@ -35,6 +35,8 @@ pub enum SubPlanKind {
     Function {
         call: CallPlan,
         is_volatile: bool,
+        /// It has a role or settings of its own, so it cannot run inside an expression.
+        has_own_session: bool,
     },
     /// A call of a volatile built-in function.
     Volatile(Compiled),
@@ -152,7 +154,16 @@ impl<'c> SubPlanBuilder<'c> {
         }
         let (kind, run) = match &call.kind {
             ExprKind::Call { function, args, .. } if *function >= Oid::FIRST_USER => {
-                (SubPlanKind::Function { call: CallPlan::new(*function, args)?, is_volatile }, CALL)
+                let has_own_session =
+                    self.planner.catalog.function(*function).is_some_and(|it| it.has_own_session());
+                (
+                    SubPlanKind::Function {
+                        call: CallPlan::new(*function, args)?,
+                        is_volatile,
+                        has_own_session,
+                    },
+                    CALL,
+                )
             }
             _ => (SubPlanKind::Volatile(constant(call)?), 0.0),
         };

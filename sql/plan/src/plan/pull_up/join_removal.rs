@@ -70,6 +70,14 @@ fn add_candidates(
     add_candidates(query, left, catalog, out);
 }
 
+/// Whether a query finds one row at most, by a unique key of its only item.
+pub(in crate::plan) fn is_unique_lookup(query: &Query, catalog: &CatalogSnapshot) -> bool {
+    let ([FromItem::Range(range)], Some(filter)) = (&query.from[..], &query.filter) else { return false };
+    query.properties(Some(catalog)).allows(Rewrite::Merge)
+        && !query.targets.iter().any(|target| target.expr.returns_set())
+        && is_unique(&query.ranges[range.0 as usize].kind, &equated(filter, *range, catalog), catalog)
+}
+
 /// Returns the columns of a range that a condition makes equal to values from elsewhere.
 fn equated(on: &Expr, range: FromIndex, catalog: &CatalogSnapshot) -> Vec<i16> {
     let may_read_range = |e: &Expr| matches!(e.kind, ExprKind::Subquery(_)) || column_of(e, range).is_some();

@@ -4,7 +4,8 @@ use crate::bind::conjuncts_of;
 use crate::ir::{
     BoolTest, CastKind, Expr, ExprKind, FromIndex, FromItem, JoinKind, Query, RowCompareOp, SubqueryKind,
 };
-use crate::registry::{Registry, TypeKind};
+use crate::plan::null_test::has_base_type;
+use crate::registry::Registry;
 
 pub(in crate::plan) fn reduce_outer_joins(query: &mut Query) {
     let required = query.filter.as_ref().map_or_else(Vec::new, required_by);
@@ -39,8 +40,6 @@ fn reduce(item: &mut FromItem, required: &[FromIndex]) {
 
 /// The ranges for whose null-extended rows a predicate is not true.
 pub(in crate::plan) fn required_by(predicate: &Expr) -> Vec<FromIndex> {
-    let is_scalar =
-        |e: &Expr| Registry::get().type_by_oid(e.ty.oid).is_some_and(|ty| ty.kind == TypeKind::Base);
     match &predicate.kind {
         ExprKind::And(_) => conjuncts_of(predicate).into_iter().flat_map(required_by).collect(),
         ExprKind::Or(arms) => {
@@ -50,7 +49,7 @@ pub(in crate::plan) fn required_by(predicate: &Expr) -> Vec<FromIndex> {
             };
             arms.iter().map(required_by).reduce(in_both).unwrap_or_default()
         }
-        ExprKind::IsNull { arg, negated: true } if is_scalar(arg) => nulled_by(arg),
+        ExprKind::IsNull { arg, negated: true } if has_base_type(arg) => nulled_by(arg),
         ExprKind::BoolTest { arg, test: BoolTest::True } => required_by(arg),
         ExprKind::ArrayOp { function, all: false, left, .. } if is_strict(*function) => nulled_by(left),
         ExprKind::Subquery(subquery) => match &subquery.kind {

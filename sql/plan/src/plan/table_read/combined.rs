@@ -107,7 +107,7 @@ impl Chooser<'_> {
             let own = conjuncts.len();
             conjuncts.extend(others.clone());
             let choices =
-                Chooser { conjuncts: &conjuncts, order_by: &[], outputs: None, ..*self }.choices()?;
+                Chooser { conjuncts: &conjuncts, order_by: &[], wanted: None, ..*self }.choices()?;
             let choices = choices.into_iter().filter(|choice| !matches!(choice.access, Access::Skip { .. }));
             let narrow = choices.filter(|choice| choice.consumed.iter().any(|at| *at < own));
             let Some(best) = narrow.min_by_key(|choice| std::cmp::Reverse(choice.score)) else {

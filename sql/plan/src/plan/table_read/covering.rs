@@ -9,22 +9,25 @@ use crate::plan::select::wanted_columns;
 use crate::table::IndexCodec;
 
 /// The columns that are read of a table, by their positions.
+#[derive(Clone, Default)]
 pub struct Wanted {
     pub(in crate::plan) all: Vec<usize>,
     /// Those that anything but the filter reads. All, if the filter may be evaluated again.
     pub(in crate::plan) outputs: Vec<usize>,
+    /// Those that nothing reads but null tests.
+    pub(in crate::plan) null_tested: Vec<usize>,
 }
 
 impl From<Vec<usize>> for Wanted {
     fn from(all: Vec<usize>) -> Wanted {
-        Wanted { outputs: all.clone(), all }
+        Wanted { outputs: all.clone(), all, null_tested: vec![] }
     }
 }
 
 impl Chooser<'_> {
     /// `consumed`: the conjuncts that bound the scan.
     pub(super) fn is_covering(&self, index: usize, consumed: &[usize]) -> bool {
-        if !self.outputs.is_some_and(|outputs| self.codec.is_covered(index, outputs)) {
+        if !self.wanted.is_some_and(|wanted| self.codec.is_covered(index, &wanted.outputs)) {
             return false;
         }
         self.conjuncts.iter().enumerate().all(|(at, conjunct)| {

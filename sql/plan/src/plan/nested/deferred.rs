@@ -1,0 +1,72 @@
+//! Large values that only the select list reads are fetched last: after the joins, the sort and the limit have dropped most rows.
+//! Those that are only tested for null are not fetched at all.
+
+use super::equality::slot;
+use super::from::Join;
+use super::has_subplan;
+use crate::Result;
+use crate::catalog::CatalogSnapshot;
+use crate::ir::{Distinct, Expr, ExprKind, Query};
+use crate::plan::null_test::for_each_null_tested;
+use crate::table::TableCodec;
+
+/// Sets `Item::null_tested`.
+pub(super) fn find_null_tested(join: &mut Join, query: &Query) {
+    let predicates = join.predicates.iter().map(|predicate| &predicate.expr).chain(&join.late);
+    let outputs = query.targets.iter().map(|target| &target.expr).chain(&query.having);
+    let keys = query.order_by.iter().map(|key| &key.expr).chain(&query.group_by);
+    let mut tested: Vec<usize> = vec![];
+    for e in predicates.chain(outputs).chain(keys) {
+        for_each_null_tested(e, &mut |operand| tested.extend(slot(operand)));
+    }
+    tested.sort_unstable();
+    for tests in tested.chunk_by(|a, b| a == b) {
+        let Some(item) = join.item_of(tests[0]) else { continue };
+        let item = &mut join.items[item];
+        let at = tests[0] - item.at;
+        if item.columns[at].0 > 0 && item.references[at] == tests.len() {
+            item.null_tested.push(at);
+        }
+    }
+}
+
+/// Sets `Item::deferred`. `defers_inner`: the subplans of the select list run last too.
+pub(super) fn defer_large_values(
+    join: &mut Join,
+    query: &Query,
+    defers_inner: bool,
+    catalog: &CatalogSnapshot,
+) -> Result<()> {
+    let drops_rows = match query.distinct {
+        Distinct::No => query.limit.is_some() || query.offset.is_some(),
+        Distinct::On(_) => true,
+        Distinct::All => false,
+    };
+    if !drops_rows || query.is_grouped() {
+        return Ok(());
+    }
+    let mut uses = vec![0; join.width];
+    for target in query.targets.iter().filter(|it| !it.junk && (defers_inner || !has_subplan(&it.expr))) {
+        count_uses(&target.expr, &mut uses);
+    }
+    for item in &mut join.items {
+        let Some(table) = item.entry.kind.table() else { continue };
+        let codec = TableCodec::of(catalog, table.oid())?;
+        let is_deferred = |at: &usize| {
+            let position = usize::try_from(item.columns[*at].0 - 1);
+            uses[item.at + at] == item.references[*at]
+                && position.is_ok_and(|position| codec.large_columns().contains(&position))
+        };
+        item.deferred = (0..item.columns.len()).filter(is_deferred).collect();
+    }
+    Ok(())
+}
+
+/// Counts by places in the row. Window functions read their arguments before the limit.
+fn count_uses(e: &Expr, uses: &mut [usize]) {
+    match e.kind {
+        ExprKind::Param(number) => uses[usize::from(number) - 1] += 1,
+        ExprKind::Window(_) => {}
+        _ => e.for_each_child(&mut |child| count_uses(child, uses)),
+    }
+}
