@@ -13,7 +13,7 @@ use super::{
     change, check, composite, exclusion, foreign_key, index, online, partition, rewrite, sequence, stored,
 };
 use crate::access::{ExecContext, Steps};
-use crate::bind::{Names, TextKind, bind_stored_expr, stored_mentions};
+use crate::bind::{Names, TextKind, bind_stored_expr, bind_trigger_condition, stored_mentions};
 use crate::catalog::{Bindings, CheckConstraint, Descriptor, ShadowTableDescriptor, TableDescriptor};
 use crate::expr::compile;
 use crate::ir::Expr;
@@ -140,6 +140,7 @@ async fn alter_one(cx: &mut ExecContext<'_>, oid: Oid, changes: &[ColumnChange<'
     for change in changes {
         conversions.extend(convert(cx, &old.table, &mut table, change)?);
     }
+    reject_broken_triggers(cx, &old.table, &table)?;
     for text in table.statistics.iter().flat_map(|statistics| &statistics.expressions) {
         bind_stored_expr(cx.txn.catalog().snapshot(), text, Some(&table), None)?;
     }
@@ -396,6 +397,27 @@ fn reject_users(cx: &ExecContext<'_>, table: &TableDescriptor, at: usize) -> Res
         }
     }
     reject_readers(cx, table.oid, number, name)
+}
+
+/// Reports 0A000 if the WHEN of a trigger does not take the new types: every write would fail.
+fn reject_broken_triggers(cx: &ExecContext<'_>, old: &TableDescriptor, new: &TableDescriptor) -> Result<()> {
+    let names = Names { catalog: cx.txn.catalog().snapshot(), session: cx.info };
+    for trigger in &old.triggers {
+        let Some(when) = &trigger.condition else { continue };
+        let binds = |table| bind_trigger_condition(names.catalog, table, when).is_ok();
+        if binds(new) || !binds(old) {
+            continue;
+        }
+        let text = stored::StoredText::of_trigger(when);
+        let mut retyped = old.columns.iter().zip(&new.columns).filter(|(old, new)| old.ty != new.ty);
+        if let Some((column, _)) = retyped.find(|(column, _)| text.reads(names.catalog, old, column.number)) {
+            let trigger = dependency::describe(&names, dependency::Object::Trigger(old.oid, trigger.oid));
+            let message = "cannot alter type of a column used in a trigger definition";
+            return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message)
+                .with_detail(format!("{trigger} depends on column \"{}\"", column.name)));
+        }
+    }
+    Ok(())
 }
 
 /// Reports 0A000 for a new type of a column or an attribute that a view or a policy reads.
