@@ -237,6 +237,7 @@ impl Node {
             Node::Group(_, node) => node.greedy(),
             Node::Choice(_) => Some(true),
             Node::Sequence(nodes) => nodes.iter().find_map(Node::greedy),
+            Node::Repeat { max: Some(0), .. } => None,
             Node::Repeat { node, greediness, .. } => match greediness {
                 Greediness::Greedy => Some(true),
                 Greediness::Lazy => Some(false),

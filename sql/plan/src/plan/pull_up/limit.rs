@@ -196,7 +196,7 @@ pub(in crate::plan) fn count(e: &Expr) -> Option<i64> {
     match &e.kind {
         ExprKind::Const(Datum::Int8(count @ 0..)) => Some(*count),
         ExprKind::Const(Datum::Int4(count @ 0..)) => Some(i64::from(*count)),
-        ExprKind::Cast { arg, .. } => count(arg),
+        ExprKind::Cast { arg, .. } if matches!(arg.ty.oid, Oid::INT2 | Oid::INT4 | Oid::INT8) => count(arg),
         _ => None,
     }
 }
@@ -246,7 +246,10 @@ fn rows_ahead(call: &WindowCall, query: &Query) -> Option<i64> {
     match Registry::get().proc(call.function)?.name {
         "row_number" | "rank" | "dense_rank" => Some(0),
         "lag" => offset().map(|_| 0),
-        "lead" => offset(),
+        // The last rows below the limit lack their successors, so they get the default.
+        "lead" if !call.args.get(2).is_some_and(|default| rewrite::any(default, &|e| !e.is_total())) => {
+            offset()
+        }
         _ => None,
     }
 }
