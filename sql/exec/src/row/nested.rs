@@ -1,6 +1,6 @@
 //! Runs the plans of `plan::nested`. `clauses` takes a query from its joined rows to its result. `join` is the nested loop, with
 //! `hash` and `full_join` for its hash tables and `scan` to read one item. `subplans` evaluates subqueries, `group` collects aggregates,
-//! `window` computes window functions, `lock` locks rows, `large_values` fetches out-of-line values, `measure` counts for EXPLAIN.
+//! `window` computes window functions, `lock` locks rows, `deferred` decodes rows in two steps, `measure` counts for EXPLAIN.
 //!
 //! All rows are found before the first is returned. So a query that exceeds its budget or its memory can start over in the batch
 //! executor: it has had no effect but row locks, which it would take there too. Only a call with side effects rules that
@@ -8,11 +8,11 @@
 //! used a sequence or a session-level lock, the query restarts only for lack of memory.
 
 mod clauses;
+mod deferred;
 mod full_join;
 mod group;
 mod hash;
 mod join;
-mod large_values;
 mod lock;
 mod measure;
 mod scan;
@@ -29,8 +29,8 @@ use crate::plan::{Calls, NestedQuery, RowRun, TableUse};
 use crate::resources::{HeldBytes, bytes_of};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
+use deferred::DeferredRows;
 use hash::HashTables;
-use large_values::Deferred;
 use rustc_hash::FxHashMap;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -117,7 +117,7 @@ pub async fn run(
         work_table: Arc::default(),
         catalogs: FxHashMap::default(),
         child_tables: vec![],
-        deferred: vec![],
+        deferred: DeferredRows::default(),
     };
     match search.all_rows(query, first, u64::MAX).await {
         Ok(rows) => {
@@ -164,7 +164,7 @@ struct Search<'s, 'c> {
     catalogs: FxHashMap<Oid, CatalogReads>,
     /// Child tables that were read.
     child_tables: Vec<TableUse>,
-    deferred: Vec<Deferred>,
+    deferred: DeferredRows,
 }
 
 impl<'s> Search<'s, '_> {

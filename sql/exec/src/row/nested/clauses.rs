@@ -111,8 +111,8 @@ impl Search<'_, '_> {
                         run.skip -= 1;
                         continue;
                     }
-                    if !self.deferred.is_empty() {
-                        let bytes = Box::pin(self.fetch_deferred(query, &mut row)).await?;
+                    if self.deferred.is_in_use() {
+                        let bytes = self.complete(query, &mut row).await?;
                         fetched += bytes;
                         self.hold_bytes(bytes)?;
                     }

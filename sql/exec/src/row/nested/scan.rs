@@ -24,7 +24,6 @@ use crate::plan::{
     PartitionTreeRead, TableRead,
 };
 use crate::resources::{RowStore, StoreReader};
-use crate::row::select::decode_and_test;
 use crate::table::{is_out_of_line, system_value};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, txn_error};
@@ -282,7 +281,7 @@ impl Search<'_, '_> {
                 let Reading { cursor, read, values } = &mut **reading;
                 let read = read.get();
                 while let Some(found) = cursor.next_if(|stored| !is_out_of_line(stored, &read.wanted)) {
-                    if decode_and_test(read, read.needed_columns(), found, &self.over(row), values)? {
+                    if self.decode_if_passes((table, read), read.needed_columns(), found, row, values)? {
                         let places = row[table.at..].iter_mut().zip(&read.wanted);
                         places.for_each(|(place, at)| {
                             *place = std::mem::replace(&mut values[*at], Datum::Null)
@@ -392,15 +391,15 @@ impl Search<'_, '_> {
 
     /// A stored row, if it passes the filter of its read.
     fn passing_tuple(
-        &self,
+        &mut self,
         (table, read): (&NestedTable, &TableRead),
         (key, bytes): (&[u8], &[u8]),
         row: &Row,
         values: &mut [Datum],
-    ) -> Result<Option<Tuple>> {
+    ) -> Found<Option<Tuple>> {
         // A sample shows the columns of the index condition too.
-        let passes = decode_and_test(read, &read.wanted, (key, bytes), &self.over(row), values)?;
-        passes.then(|| stored_tuple((table, read), key, values)).transpose()
+        let passes = self.decode_if_passes((table, read), &read.wanted, (key, bytes), row, values)?;
+        Ok(passes.then(|| stored_tuple((table, read), key, values)).transpose()?)
     }
 
     async fn catalog(&mut self, table: &NestedTable, read: &CatalogRead, row: &Row) -> Found<Vec<Tuple>> {

@@ -2,6 +2,7 @@
 
 use super::calls::{has_call, is_indexed, is_pinned};
 use super::catalog_columns::settle_system_columns;
+use super::deferred::Deferred;
 use super::equality::derived;
 use super::full_join::{has_full_join, isolate};
 use super::lift::{guard, lift, lift_lookups, subjects};
@@ -34,8 +35,7 @@ pub(super) struct Item {
     pub(super) at: usize,
     /// How often the query and its derived predicates name each of these columns.
     pub(super) references: Vec<usize>,
-    /// See `NestedTable::deferred`.
-    pub(super) deferred: Vec<usize>,
+    pub(super) deferred: Deferred,
     /// Places in `columns` of those that nothing reads but null tests.
     pub(super) null_tested: Vec<usize>,
     /// The items that it reads, itself or in its ON.
@@ -393,7 +393,7 @@ fn place_columns(query: &mut Query, open: &mut [Open], given: usize) -> Result<O
             columns: columns.clone(),
             at,
             references: vec![],
-            deferred: vec![],
+            deferred: Deferred::default(),
             null_tested: vec![],
             needs: 0,
             reads,

@@ -319,7 +319,7 @@ impl Request<'_> {
         let all = &self.item.columns;
         let columns = all.iter().all(|(number, _)| *number != ROW_KEY).then_some(all.len());
         // The batch executor fetches them all.
-        let spared = self.item.deferred.iter().chain(&self.item.null_tested);
+        let spared = self.item.deferred.columns.iter().chain(&self.item.null_tested);
         let values: f64 = spared.map(|at| contents.cost_of_large_value(all[*at].0)).sum();
         BATCH_TABLE
             + contents.cost_in_batches(access, columns, rows, self.planner.batch_reader())

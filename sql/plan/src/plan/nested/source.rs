@@ -1,6 +1,7 @@
 //! How a nested loop reads one item of FROM.
 
 use super::NestedQuery;
+use super::deferred::Deferred;
 use super::planner::Cost;
 use crate::Oid;
 use crate::expr::{Compiled, SetFunction};
@@ -64,8 +65,7 @@ pub struct NestedTable {
     /// Positions of the columns that anything reads, then the numbers of such system columns.
     pub wanted: Vec<usize>,
     pub system: Vec<i16>,
-    /// Places in `wanted` of the columns whose out-of-line values are fetched only for the rows of the result.
-    pub deferred: Vec<usize>,
+    pub deferred: Deferred,
     /// How its rows are locked, which decides the lock on each child table that is read.
     pub lock: Option<RowLock>,
     /// What the source does not guarantee, over the joined row.
