@@ -162,6 +162,20 @@ async fn work_that_needs_the_session_stays_in_the_row_executor(client: &Client) 
     }
 }
 
+async fn a_subquery_without_an_equality_stays_in_the_row_executor(client: &Client) {
+    let query = "select count(*) from generate_series(1, 1000) g
+                 where not exists (select from t where day between date '2020-01-01' + g and date '2020-01-02' + g)";
+    let shown = plan(client, query).await;
+    assert!(shown.contains("Index Only Scan using by_day"), "{shown}");
+}
+
+async fn a_rare_match_in_nested_subqueries_is_not_searched_row_by_row(client: &Client) {
+    let query = "select a.id from t a where day in (select day from t b where plain in (select id from t c where kind = 70))
+                 order by a.id desc limit 5";
+    let shown = plan(client, query).await;
+    assert!(!shown.contains("Nested Loop Semi Join"), "{shown}");
+}
+
 async fn a_write_does_not_count_on_a_columnar_copy(client: &Client) {
     client.batch_execute("set phantom.executor = batch").await.unwrap();
     let shown = plan(client, "delete from t a using t b where a.plain = b.id and a.day < '2020-02-15'").await;
@@ -240,6 +254,8 @@ async fn access_paths_and_executors_are_chosen_by_cost() {
     lookups_that_take_less_than_planning_the_joins_stay_in_the_row_executor(&client).await;
     a_scan_of_a_large_table_takes_longer_than_planning_the_joins(&client).await;
     work_that_needs_the_session_stays_in_the_row_executor(&client).await;
+    a_subquery_without_an_equality_stays_in_the_row_executor(&client).await;
+    a_rare_match_in_nested_subqueries_is_not_searched_row_by_row(&client).await;
     a_write_does_not_count_on_a_columnar_copy(&client).await;
     both_executors_read_the_same_sample(&client).await;
     a_partial_index_is_not_narrowed_twice_by_one_column(&client).await;

@@ -8,7 +8,7 @@
 //! 1. Rewrites: `cte` inlines WITH queries, `union` makes an item of a set operation, `sets` of functions that return sets, `extremes`
 //!    turns `min` and `max` into first rows. `full_join` gives a FULL JOIN a query of its own. `locking` says which subqueries may lock rows below a LIMIT.
 //! 2. `from` lists items and predicates, with `semi_join` and `lift` for subqueries in WHERE and `equality` for what follows.
-//!    `deferred` picks the large values that are fetched after the limit, or never.
+//!    `deferred` picks the columns that are decoded after the limit, or never.
 //! 3. `order` searches the join orders. `step` joins one item by lookups or a hash table, `path` finds its access paths, and
 //!    `planner` has the sizes. The result is in the types of `source`.
 //! 4. `subplans` plans the other subqueries and the `calls` of functions, `group` aggregates, `window` window functions, and `estimate` adds up
@@ -154,6 +154,8 @@ pub struct NestedQuery {
     pub rows: f64,
     pub cost: Cost,
     pub batch_cost: f64,
+    /// That a run has any row. `rows` is at least 1.
+    match_probability: f64,
 }
 
 impl NestedQuery {
@@ -195,6 +197,10 @@ impl NestedQuery {
         visit(self);
         let items = self.steps.iter().flat_map(|step| step.planned().source.queries());
         items.chain(self.subqueries()).for_each(|query| query.for_each_query(visit));
+    }
+
+    fn reads_table(&self) -> bool {
+        self.steps.iter().any(|step| step.planned().source.model().is_some())
     }
 
     /// Whether its first rows cost less than all.
@@ -302,7 +308,7 @@ fn plan(planner: &Planner<'_>, query: &Query, given: usize, demand: Demand) -> R
         && !matches!(rest.distinct, Distinct::All)
         && !rest.order_by.iter().any(|key| has_subplan(&key.expr));
     deferred::find_null_tested(&mut join, &rest);
-    deferred::defer_large_values(&mut join, &rest, defers_inner, catalog)?;
+    deferred::defer_columns(&mut join, &rest, defers_inner, catalog)?;
     let found = estimate::cheapest(planner, &join, &rest, demand)?;
     let found = found.filter(|(_, estimate)| locked == LockedBelowLimit::Nothing || !estimate.can_stop_early);
     let Some((steps, mut estimate)) = found else { return Ok(None) };
@@ -381,6 +387,7 @@ fn plan(planner: &Planner<'_>, query: &Query, given: usize, demand: Demand) -> R
         rows: estimate.rows(),
         cost: estimate.cost(),
         batch_cost: estimate.batch_cost,
+        match_probability: estimate.match_probability,
     }))
 }
 

@@ -103,7 +103,10 @@ fn flatten(query: &mut Query, catalog: &CatalogSnapshot, cancel: &CancelCheck<'_
     if query.set_op.is_some() || !query.samples.is_empty() {
         return Ok(());
     }
-    if query.locking.iter().any(|lock| is_subquery(query, lock.range) && is_read_whole(query, lock.range)) {
+    let locked = query.locking.iter().map(|lock| lock.range).filter(|range| is_subquery(query, *range));
+    let lateral =
+        (0..query.ranges.len() as u32).map(FromIndex).filter(|range| is_lateral_join(query, *range));
+    if locked.chain(lateral).any(|range| is_read_whole(query, range)) {
         expand_ranges(query)?;
     }
     if !query.locking.is_empty() {
@@ -144,6 +147,13 @@ fn give_from(entry: &mut FromEntry) {
 
 fn is_subquery(query: &Query, range: FromIndex) -> bool {
     matches!(query.ranges[range.0 as usize].kind, FromKind::Subquery { .. })
+}
+
+/// Whether a range is a LATERAL subquery that only filters, and that an inner join could take the place of.
+fn is_lateral_join(query: &Query, range: FromIndex) -> bool {
+    matches!(&query.ranges[range.0 as usize].kind, FromKind::Subquery { query: inner, lateral: true }
+        if inner.properties(None).allows(Rewrite::Merge))
+        && query.from.iter().any(|item| place_of(item, range, true) == Some(FromPosition::Free))
 }
 
 fn place_of(item: &FromItem, range: FromIndex, free: bool) -> Option<FromPosition> {

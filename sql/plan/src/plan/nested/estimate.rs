@@ -35,6 +35,7 @@ pub(super) struct Estimate {
     /// The rows of the result without its limit, and with it.
     all_rows: f64,
     limit: Option<f64>,
+    pub(super) match_probability: f64,
     /// The rows that are read of the result.
     wanted: Option<f64>,
     pub(super) can_stop_early: bool,
@@ -60,6 +61,7 @@ pub(super) fn cheapest(
         Search { planner, join, query, demand: Demand { rows: wanted, ..demand }, first_rows: None };
     let Some(mut plan) = search.run(&mut steps)? else { return Ok(None) };
     let joined_rows = plan.rows;
+    let match_probability = if query.is_grouped() { 1.0 } else { plan.expected_rows.min(1.0) };
     let all_rows = result_rows(planner, join, query, joined_rows)?;
     let usable = usable_keys(query);
     let gathers = query.is_grouped() || !matches!(query.distinct, Distinct::No) || !query.windows.is_empty();
@@ -100,6 +102,7 @@ pub(super) fn cheapest(
             joined_rows,
             all_rows,
             limit,
+            match_probability,
             wanted,
             can_stop_early,
             first_part,
@@ -184,7 +187,11 @@ impl Estimate {
                 continue;
             };
             let runs_again = query.limit.is_some() && subplan.cost.startup + subplan.cost.run > 0.0;
-            let each = if runs_again { BATCH_APPLY } else { BATCH_SUBPLAN };
+            let each = if runs_again || (subplan.lacks_join_key && query.reads_table()) {
+                BATCH_APPLY
+            } else {
+                BATCH_SUBPLAN
+            };
             // It has no vector index, and would scan the table each time.
             let scans = if runs_again && query.is_approximate { rows } else { 1.0 };
             self.batch_cost += scans * query.batch_cost + rows * each;

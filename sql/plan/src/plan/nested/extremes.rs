@@ -1,5 +1,6 @@
 //! `min` and `max` of values that a key or an index has in order: its first or last row has the result.
 
+use super::calls::has_call;
 use super::{all_of, has_subplan};
 use crate::bind::conjuncts_of;
 use crate::catalog::{CatalogSnapshot, Descriptor};
@@ -39,6 +40,7 @@ pub(super) fn look_at_ends(query: &mut Query, catalog: &CatalogSnapshot) -> Resu
 
 /// The table, if the query only aggregates its rows.
 fn table_of(query: &Query, catalog: &CatalogSnapshot) -> Result<Option<Arc<TableCodec>>> {
+    let is_correlated = |e: &Expr| matches!(&e.kind, ExprKind::Subquery(it) if it.query.is_correlated());
     let plain = query.aggregated
         && query.group_by.is_empty()
         && query.grouping_sets.is_none()
@@ -49,7 +51,11 @@ fn table_of(query: &Query, catalog: &CatalogSnapshot) -> Result<Option<Arc<Table
         && query.set_op.is_none()
         && query.ctes.is_empty()
         && query.samples.is_empty()
-        && !query.targets.iter().map(|target| &target.expr).chain(&query.filter).any(has_subplan);
+        && !query.filter.as_ref().is_some_and(has_subplan)
+        && !query
+            .targets
+            .iter()
+            .any(|target| has_call(&target.expr) || rewrite::any(&target.expr, &is_correlated));
     let (true, [entry], [FromItem::Range(FromIndex(0))]) = (plain, &query.ranges[..], &query.from[..]) else {
         return Ok(None);
     };

@@ -22,7 +22,9 @@ const REORDERING: f64 = WORTH / 10.0;
 pub(super) struct Partial {
     bound: Items,
     pub(super) steps: Vec<Joined>,
+    /// At least 1, and the same without that bound.
     pub(super) rows: f64,
+    pub(super) expected_rows: f64,
     pub(super) cost: Cost,
     bias: f64,
     /// An item that may give more than one row was read.
@@ -49,6 +51,7 @@ impl Search<'_> {
             bound: 0,
             steps: vec![],
             rows: 1.0,
+            expected_rows: 1.0,
             cost: Cost::default(),
             bias: 0.0,
             many: false,
@@ -116,9 +119,11 @@ impl Search<'_> {
             }
             let mut cost = self.by_lookups(plan, &joined);
             let mut rows = (plan.rows * joined.rows_per_row(self.join)).max(1.0);
+            let mut expected_rows = plan.expected_rows * joined.rows_per_row(self.join);
             if self.join.items[at].kind == ItemKind::Full {
                 let Some(full) = self.by_full_join(steps, plan, &joined)? else { return Ok(None) };
                 (cost, rows, joined.is_hashed) = (full.0, rows.max(full.1), true);
+                expected_rows = rows;
             } else if !gives_order && let Some(hashed) = self.by_hash(steps, plan, &joined, cost)? {
                 (cost, joined.is_hashed) = (hashed, true);
             }
@@ -133,6 +138,7 @@ impl Search<'_> {
                 bound: plan.bound | 1 << at,
                 steps: plan.steps.iter().cloned().chain([joined]).collect(),
                 rows,
+                expected_rows,
                 cost,
                 bias: plan.bias + if is_early { REORDERING } else { 0.0 },
                 many: plan.many || leads,

@@ -26,6 +26,8 @@ pub struct NestedSubPlan {
     pub guard: Option<Compiled>,
     /// For one row around it.
     pub(super) cost: Cost,
+    /// It reads the outer row, but in no equality that the batch executor could hash.
+    pub(super) lacks_join_key: bool,
 }
 
 #[derive(Debug)]
@@ -171,6 +173,7 @@ impl<'c> SubPlanBuilder<'c> {
             kind,
             guard: guard.map(constant).transpose()?,
             cost: Cost { run, ..Cost::default() },
+            lacks_join_key: false,
         });
         let result_param = parameter(self.known)?;
         self.known += 1;
@@ -212,11 +215,25 @@ impl<'c> SubPlanBuilder<'c> {
         if guard.iter().flat_map(conjuncts_of).any(is_equality) {
             cost = Cost { startup: cost.startup * EQUAL, run: cost.run * EQUAL, ..cost };
         }
-        taken.push(NestedSubPlan { kind: SubPlanKind::Query(question, inner), guard: compiled_guard, cost });
+        let lacks_join_key = inner.reads.as_ref().is_some_and(|reads| !self.planner.is_constant(reads))
+            && !matches!(question, Question::Compared { .. })
+            && !self.has_join_key(&subquery.query);
+        let kind = SubPlanKind::Query(question, inner);
+        taken.push(NestedSubPlan { kind, guard: compiled_guard, cost, lacks_join_key });
         let result_param = parameter(self.known)?;
         self.known += 1;
         self.results.push((subquery.id, print, result_param.clone()));
         Ok(Some(result_param))
+    }
+
+    /// Whether a subquery has an equality with the row around it.
+    fn has_join_key(&self, query: &Query) -> bool {
+        let is_outer =
+            |e: &Expr| matches!(e.kind, ExprKind::Param(n) if usize::from(n) > self.planner.params);
+        let is_key = |e: &Expr| sides(e, self.planner.catalog).is_some() && rewrite::any(e, &is_outer);
+        let mut found = false;
+        query.for_each_expr(&mut |e| found |= conjuncts_of(e).into_iter().any(is_key));
+        found
     }
 
     fn question(

@@ -11,7 +11,7 @@ use crate::ir::{
 use crate::plan::cost::ROW;
 use crate::plan::distance_scan::distance_of;
 use crate::plan::nearest::{as_distance, index_for};
-use crate::plan::nested::from::{Predicate, add_reads};
+use crate::plan::nested::from::{ItemKind, Predicate, add_reads};
 use crate::plan::nested::planner::{Cost, Demand, Planner};
 use crate::plan::nested::source::{InnerQuery, NestedSource};
 use crate::plan::nested::{plan, union};
@@ -141,7 +141,9 @@ impl Request<'_> {
                 startup: cost.startup + own.startup,
                 run: cost.run + own.run,
             };
-            (rows, batch_cost) = (rows + inner.query.rows, batch_cost + inner.query.batch_cost);
+            let is_semi_join = matches!(self.item.kind, ItemKind::Semi | ItemKind::FirstMatch);
+            rows += inner.query.rows * if is_semi_join { inner.query.match_probability } else { 1.0 };
+            batch_cost += inner.query.batch_cost;
             queries.push(inner);
         }
         cost.run += rows;
