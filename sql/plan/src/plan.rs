@@ -124,7 +124,7 @@ pub use partition_tree_select::PartitionTreeSelect;
 pub use partitionwise::{FirstRows, Partitionwise};
 pub use path_scan::PathScan;
 pub use predicate::{
-    conjunction, guards_first, has_subquery, is_true, needs_guards, predicate_cost, ranges_read,
+    conjunction, guards_first, has_subquery, is_true, needs_guards, never_fails, predicate_cost, ranges_read,
     take_inner_predicates,
 };
 pub(crate) use prepare::prepare_with;

@@ -1,9 +1,14 @@
 //! The predicates of one WHERE: what they read, and the order in which both executors evaluate them.
 
+use super::pull_up::count;
 use super::table_read::depends_on_rows;
 use crate::Oid;
 use crate::bind::conjuncts_of;
-use crate::ir::{BoolTest, CastKind, Expr, ExprKind, FromIndex, FromItem, JoinKind, Rewrite, rewrite};
+use crate::ir::{
+    BoolTest, CastKind, Expr, ExprKind, FromIndex, FromItem, FromKind, JoinKind, Query, Rewrite,
+    RowCompareOp, SubqueryKind, rewrite,
+};
+use crate::registry::Registry;
 use crate::types::TypeRef;
 
 /// PostgreSQL's default `COST` of a user-defined function; a built-in one costs 1.
@@ -62,6 +67,33 @@ pub fn predicate_cost(predicate: &Expr) -> usize {
 /// Whether a predicate can raise an error for some rows only.
 pub fn needs_guards(predicate: &Expr) -> bool {
     rewrite::any(predicate, &|e| !e.is_total() && depends_on_rows(e))
+}
+
+/// Whether a query ends without an error or an effect, whatever its tables hold: it only compares, counts and takes extremes.
+pub fn never_fails(query: &Query) -> bool {
+    let may_fail = |e: &Expr| match &e.kind {
+        ExprKind::Subquery(subquery) => !matches!(
+            subquery.kind,
+            SubqueryKind::Exists | SubqueryKind::Quantified { op: RowCompareOp::Eq, .. }
+        ),
+        ExprKind::Aggregate(call) => !Registry::get()
+            .proc(call.function)
+            .is_some_and(|row| matches!(row.name, "count" | "min" | "max")),
+        ExprKind::Cast { .. } => !e.is_total(),
+        _ => !e.is_leakproof(),
+    };
+    let is_plain = |kind: &FromKind| {
+        kind.table().is_some()
+            || matches!(kind, FromKind::Subquery { .. } | FromKind::Join { .. } | FromKind::Values(_))
+    };
+    let mut is_safe = query.properties(None).allows(Rewrite::Move);
+    query.for_each_query(0, &mut |query, _| {
+        is_safe &= query.samples.is_empty()
+            && query.ranges.iter().all(|entry| is_plain(&entry.kind))
+            && query.limit.iter().chain(&query.offset).all(|rows| count(rows).is_some());
+        query.for_each_expr(&mut |e| is_safe &= !rewrite::any(e, &may_fail));
+    });
+    is_safe
 }
 
 /// Puts the predicates that cannot fail before those that can, and keeps the written order otherwise.

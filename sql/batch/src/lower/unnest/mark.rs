@@ -2,13 +2,11 @@
 //! row and add whether it has a match.
 
 use crate::explain::SUBPLAN;
-use crate::ir::{
-    BoolTest, CastKind, Expr, ExprKind, Query, Rewrite, RowCompareOp, Subquery, SubqueryKind, rewrite,
-};
+use crate::ir::{BoolTest, CastKind, Expr, ExprKind, Rewrite, Subquery, SubqueryKind, rewrite};
 use crate::lower::from::reads_system_column;
 use crate::lower::{Lowered, Lowerer, Rel, column};
 use crate::plan::decorrelate::{Decorrelated, OUTPUTS, outputs_never_null, split_equality};
-use crate::plan::{conjuncts_of, has_subquery};
+use crate::plan::{conjuncts_of, has_subquery, never_fails};
 use crate::resources::error::from_df;
 use crate::types::{Datum, TypeRef};
 use crate::vector::{self, Failure};
@@ -109,30 +107,6 @@ impl Lowerer {
         self.properties(e).allows(Rewrite::Unguard) || !rewrite::any(e, &|part| !is_safe(part))
     }
 
-    /// As `Rewrite::Unguard`, which rejects every subquery inside. EXISTS and IN fail only if something in them does.
-    fn query_cannot_fail(&self, query: &Query) -> bool {
-        let mut is_safe = self.query_properties(query).allows(Rewrite::Move);
-        query.for_each_query(0, &mut |query, _| {
-            query.for_each_expr(&mut |e| is_safe &= self.test_cannot_fail(e))
-        });
-        is_safe
-    }
-
-    /// Without the queries of EXISTS and IN.
-    fn test_cannot_fail(&self, e: &Expr) -> bool {
-        let all = |parts: &[Expr]| parts.iter().all(|part| self.test_cannot_fail(part));
-        match &e.kind {
-            ExprKind::And(parts) | ExprKind::Or(parts) => all(parts),
-            ExprKind::Not(part) => self.test_cannot_fail(part),
-            ExprKind::Subquery(subquery) if !subquery.query.is_grouped() => match &subquery.kind {
-                SubqueryKind::Exists => true,
-                SubqueryKind::Quantified { left, op: RowCompareOp::Eq, .. } => all(left),
-                _ => false,
-            },
-            _ => self.properties(e).allows(Rewrite::Unguard),
-        }
-    }
-
     /// An equality of which only the outer operand may fail, with that operand computed only where `guard` is true.
     fn guarded_key(&self, condition: &Expr, guard: Option<&Expr>) -> Option<Expr> {
         let (outer, inner) = split_equality(condition).filter(|(_, inner)| self.cannot_fail(inner))?;
@@ -181,7 +155,10 @@ impl Lowerer {
         let is_computed = conditions.iter().chain(&fallible_conditions).any(reads_output)
             && !query.targets.iter().all(|target| self.cannot_fail(&target.expr));
         let loses_guards = guard.is_some() || !fallible.is_empty();
-        if is_computed || loses_guards && !self.query_cannot_fail(&query) {
+        if is_computed
+            || loses_guards
+                && !(self.query_properties(&query).allows(Rewrite::Unguard) || never_fails(&query))
+        {
             return Ok(None);
         }
         let mut guard = guard.cloned();

@@ -77,6 +77,9 @@ fn end_of(query: &Query, codec: &Arc<TableCodec>, call: &Aggregate) -> Result<Op
         _ => return Ok(None),
     };
     let ([value], None) = (&call.args[..], &call.filter) else { return Ok(None) };
+    if has_subplan(value) {
+        return Ok(None);
+    }
     let column = value.as_collation_key().map_or(value, |(text, _)| text);
     let stored = column_of(column, codec.width()).and_then(|slot| codec.table.columns.get(slot));
     let read_by = std::iter::once(value).chain(&query.filter);

@@ -5,7 +5,7 @@ use super::catalog_columns::settle_system_columns;
 use super::deferred::Deferred;
 use super::equality::derived;
 use super::full_join::{has_full_join, isolate};
-use super::lift::{guard, lift, lift_lookups, subjects};
+use super::lift::{guard, lift, lift_guarded, subjects};
 use super::semi_join::semi_join;
 use super::{all_of, has_subplan, parameter};
 use crate::bind::conjuncts_of;
@@ -334,7 +334,7 @@ fn lift_subqueries(
         let subjects = subjects(predicate);
         if !subjects.is_empty() {
             lift(predicate, if may_lock { &all } else { &subjects }, first, &mut items)?;
-            lift_lookups(predicate, first, &mut items, catalog)?;
+            lift_guarded(predicate, first, &mut items, catalog)?;
         }
     }
     for entry in &mut query.ranges {

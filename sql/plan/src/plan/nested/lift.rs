@@ -2,16 +2,19 @@
 //! result. It is read before the item that uses it, so that its value can choose keys and partitions.
 
 use super::calls::{has_call, is_call};
+use super::path::is_one_row;
 use super::{all_of, has_subplan};
 use crate::Result;
 use crate::catalog::CatalogSnapshot;
 use crate::ir::{
-    Expr, ExprKind, FromEntry, FromIndex, FromKind, Query, Rewrite, SubqueryKind, Target, rewrite,
+    CastKind, Expr, ExprKind, FromEntry, FromIndex, FromKind, Query, Rewrite, Subquery, SubqueryKind, Target,
+    rewrite,
 };
+use crate::plan::never_fails;
 use crate::plan::pull_up::is_unique_lookup;
 
-/// Each item lengthens the search for a join order. A page by three keys has six lookups.
-const MAX_LOOKUPS: usize = 6;
+/// Each item lengthens the search for a join order. A page by three keys has six subqueries.
+const MAX_GUARDED: usize = 6;
 
 /// Replaces the subqueries that are operands of a call; what is deeper may not be evaluated at all. A subquery that references
 /// the rows of one of the `subjects` stays. New items are numbered from `first` on.
@@ -39,29 +42,47 @@ pub(super) fn lift(
     Ok(())
 }
 
-/// As `lift`, for the comparisons under AND and OR, which may not be evaluated at all. So it takes only lookups that cannot fail,
-/// as in `a < (SELECT a … WHERE id = $1) OR (a = (SELECT a …) AND id < $1)`, the page after a row.
-pub(super) fn lift_lookups(
+/// As `lift`, for the comparisons with a column under AND and OR, as in `owner = (SELECT …) OR team = ANY (ARRAY(SELECT …))`.
+/// Perhaps no row reaches them, so it takes only subqueries that cannot fail.
+pub(super) fn lift_guarded(
     e: &mut Expr,
     first: usize,
     items: &mut Vec<FromEntry>,
     catalog: &CatalogSnapshot,
 ) -> Result<()> {
-    let is_lookup = |e: &&mut Expr| {
-        let ExprKind::Subquery(subquery) = &e.kind else { return false };
-        matches!(subquery.kind, SubqueryKind::Scalar)
-            && !subquery.query.is_correlated()
-            && subquery.query.properties(Some(catalog)).allows(Rewrite::Unguard)
-            && is_unique_lookup(&subquery.query, catalog)
-    };
-    match &mut e.kind {
+    let operands: Vec<&mut Expr> = match &mut e.kind {
         ExprKind::And(parts) | ExprKind::Or(parts) => {
-            parts.iter_mut().try_for_each(|part| lift_lookups(part, first, items, catalog))
+            return parts.iter_mut().try_for_each(|part| lift_guarded(part, first, items, catalog));
         }
-        ExprKind::Call { args, .. } if items.len() < MAX_LOOKUPS => {
-            args.iter_mut().filter(is_lookup).try_for_each(|operand| make_item(operand, first, items))
+        ExprKind::Call { args, .. } if args.iter().any(is_column) => args.iter_mut().collect(),
+        ExprKind::ArrayOp { left, array, .. } if is_column(left) => vec![array],
+        _ => return Ok(()),
+    };
+    for operand in operands {
+        if let ExprKind::Subquery(subquery) = &operand.kind
+            && let Subquery { kind, query, .. } = &**subquery
+            && items.len() < MAX_GUARDED
+            && !query.is_correlated()
+            && never_fails(query)
+            && match kind {
+                SubqueryKind::Scalar => is_one_row(query) || is_unique_lookup(query, catalog),
+                // Arrays in an array must be of one size.
+                SubqueryKind::Array => {
+                    query.targets.iter().all(|target| target.expr.ty.oid != operand.ty.oid)
+                }
+                _ => false,
+            }
+        {
+            make_item(operand, first, items)?;
         }
-        _ => Ok(()),
+    }
+    Ok(())
+}
+
+fn is_column(e: &Expr) -> bool {
+    match &e.kind {
+        ExprKind::Cast { kind: CastKind::Relabel, arg, .. } => is_column(arg),
+        kind => matches!(kind, ExprKind::Column(_)),
     }
 }
 

@@ -4,7 +4,7 @@
 mod derived;
 mod nearest;
 
-pub(super) use derived::{PlannedSubqueries, inner_query, work_tables};
+pub(super) use derived::{PlannedSubqueries, inner_query, is_one_row, work_tables};
 
 use super::equality::{sides, slot};
 use super::from::{Item, Join, Predicate};

@@ -220,7 +220,7 @@ pub(in crate::plan::nested) fn work_tables(query: &Query) -> usize {
     read.saturating_sub(own)
 }
 
-fn is_one_row(query: &Query) -> bool {
+pub(in crate::plan::nested) fn is_one_row(query: &Query) -> bool {
     let is_one_group = query.aggregated && query.group_by.is_empty() && query.grouping_sets.is_none();
     let gives_sets = query.targets.iter().any(|target| target.expr.returns_set());
     (query.limit.as_ref().and_then(count) == Some(1) && !query.with_ties)
