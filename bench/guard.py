@@ -63,6 +63,7 @@ WORKLOADS = {
     "point-read-simple": Workload(READ, 500, "simple"),
     "index-read": Workload("SELECT id FROM account WHERE name = 'name ' || :id;", 500),
     "range-read": Workload("SELECT id, name FROM account WHERE id >= :id ORDER BY id LIMIT 50;"),
+    "page": Workload("SELECT * FROM account ORDER BY branch, id LIMIT 10;", 10),
     "join": Workload("SELECT b.balance FROM account a JOIN branch b ON b.id = a.branch WHERE a.id = :id;", 500),
     "group": Workload("SELECT branch, sum(balance) FROM account GROUP BY branch;", 10),
     "json-scan": Workload("""SELECT count(*) FROM account WHERE doc @> '{"n": 7}';""", 10),
