@@ -148,7 +148,8 @@ async fn a_scan_of_a_large_table_takes_longer_than_planning_the_joins(client: &C
 }
 
 async fn work_that_needs_the_session_stays_in_the_row_executor(client: &Client) {
-    let function = "create function allowed(int) returns bool stable security definer language plpgsql as 'begin return $1 > 0; end'";
+    let function = "create function allowed(int) returns bool stable security definer language plpgsql
+                    as 'begin perform from t where id = $1; return found; end'";
     client.batch_execute(function).await.unwrap();
     for query in [
         "select count(*) from (select id from t where id <= 10000 for update) s",
