@@ -1,6 +1,6 @@
 //! Moves the leaders of ranges from node to node under load. No client may notice.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use launcher::wire::Wire;
 use rand::seq::IndexedRandom;
@@ -11,6 +11,9 @@ use super::times::longest_gap;
 /// The ranges that may leave the meta leader. One that has just split off has no leader yet.
 const MOVABLE: &str =
     "SELECT id, leader FROM pg_ranges WHERE id > 2 AND tables <> '{}' AND leader IS NOT NULL";
+/// Right after the splits, all of them may still be without one.
+const LEADER_TIMEOUT: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 impl Stage<'_> {
     /// Each round moves one range to the next node, and waits for a commit.
@@ -33,7 +36,14 @@ impl Stage<'_> {
     }
 
     fn transfer(&mut self, admin: &mut Wire) -> Result<Outage, String> {
-        let ranges = admin.extended(MOVABLE, &[]).map_err(|error| error.to_string())?.rows;
+        let deadline = Instant::now() + LEADER_TIMEOUT;
+        let ranges = loop {
+            let ranges = admin.extended(MOVABLE, &[]).map_err(|error| error.to_string())?.rows;
+            if !ranges.is_empty() || Instant::now() > deadline {
+                break ranges;
+            }
+            std::thread::sleep(POLL_INTERVAL);
+        };
         let Some([Some(range), Some(leader)]) = ranges.choose(&mut rand::rng()).map(Vec::as_slice) else {
             return Err("no range can move".into());
         };
