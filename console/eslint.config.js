@@ -1,8 +1,9 @@
 import js from '@eslint/js';
 import svelte from 'eslint-plugin-svelte';
+import { defineConfig } from 'eslint/config';
 import ts from 'typescript-eslint';
 
-export default ts.config(
+export default defineConfig(
   { ignores: ['dist', 'test-results', 'src/api/schema.d.ts'] },
   js.configs.recommended,
   ts.configs.strict,

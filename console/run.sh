@@ -18,8 +18,8 @@ cd "$(dirname "$0")"
 PATH=$PWD/node_modules/.bin:${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb/node/bin:$PATH
 
 if ! cmp -s package-lock.json node_modules/.installed; then
-    node -e 'const [major, minor] = process.versions.node.split("."); process.exit(major * 100 + +minor < 2019 ? 1 : 0)' 2>/dev/null ||
-        { echo "console: Node.js 20.19 or newer is needed; with micromamba, scripts/setup.sh console installs it" >&2; exit 1; }
+    node -e 'process.exit(parseInt(process.versions.node) < 26 ? 1 : 0)' 2>/dev/null ||
+        { echo "console: Node.js 26 or newer is needed; with micromamba, scripts/setup.sh console installs it" >&2; exit 1; }
     npm ci --loglevel=error --prefer-offline
     cp package-lock.json node_modules/.installed
 fi

@@ -18,7 +18,7 @@
   let values = $state<string[]>([]);
   let executor = $state('');
   let follow = $state('');
-  let extras = $state<string[]>([]);
+  const extras = $state<Record<string, boolean>>({});
   let plan = $state.raw<Plan>();
   let pinned = $state.raw<Plan>();
   let error = $state<Diagnostic>();
@@ -33,7 +33,8 @@
     setParams({ sql: text });
     const given = Array.from({ length: statement.parameters }, (_, at) => values[at] ?? null);
     const isGeneric = !analyze && given.length > 0 && given.every((value) => !value);
-    const [params, options] = isGeneric ? [[], ['GENERIC_PLAN']] : [given, analyze ? [...extras] : []];
+    const chosen = Object.keys(EXTRAS).filter((option) => extras[option]);
+    const [params, options] = isGeneric ? [[], ['GENERIC_PLAN']] : [given, analyze ? chosen : []];
     if (analyze && follow.trim()) options.push(`FOLLOW ${literal(follow)}`);
     running = new AbortController();
     try {
@@ -70,7 +71,7 @@
     <Parameters count={statement?.parameters ?? 0} bind:values />
     <div class="toolbar" role="group" aria-label="With Analyze">
       {#each Object.entries(EXTRAS) as [option, label] (option)}
-        <label class="row"><input type="checkbox" value={option} bind:group={extras} />{label}</label>
+        <label class="row"><input type="checkbox" bind:checked={extras[option]} />{label}</label>
       {/each}
       <input class="mono grow" aria-label="Follow a row" placeholder="Follow a row: o.id = 7" bind:value={follow} />
     </div>
