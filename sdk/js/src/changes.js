@@ -15,8 +15,8 @@ const ADVANCE = 'SELECT 1 FROM pg_catalog.pg_replication_slot_advance($1::text::
 
 /**
  * @typedef {object} ChangeOptions
- * @property {readonly string[]} [publications] By default all of them, or all tables if the slot's plugin is wal2json.
- * @property {AbortSignal} [signal] Ends the iteration after the running query, which waits for at most a second.
+ * @property {readonly string[] | undefined} [publications] By default all of them, or all tables if the slot's plugin is wal2json.
+ * @property {AbortSignal | undefined} [signal] Ends the iteration after the running query, which waits for at most a second.
  */
 
 /**

@@ -15,9 +15,9 @@ const NODE_TIMEOUT_MS = 5000;
 
 /**
  * @typedef {object} OwnOptions
- * @property {boolean} [discover] Whether to learn the other nodes from `pg_nodes`. The default is true.
- * @property {number} [nodeTimeout] Milliseconds for a connection attempt or a probe, and between probes. The default is 5,000.
- * @property {number} [maxStaleness] Milliseconds by which a follower read may be out of date. The default is 0.
+ * @property {boolean | undefined} [discover] Whether to learn the other nodes from `pg_nodes`. The default is true.
+ * @property {number | undefined} [nodeTimeout] Milliseconds for a connection attempt or a probe, and between probes. The default is 5,000.
+ * @property {number | undefined} [maxStaleness] Milliseconds by which a follower read may be out of date. The default is 0.
  */
 
 /** @typedef {OwnOptions & Omit<pg.PoolConfig, 'host' | 'port' | 'connectionString' | 'Client'>} ClientOptions */

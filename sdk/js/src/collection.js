@@ -50,17 +50,17 @@ const FOR_OLDER_SERVERS = " - CASE WHEN to_regproc('doc_double') IS NULL THEN '$
 
 /**
  * @typedef {object} FindOptions
- * @property {readonly Key[]} [sort]
- * @property {number} [skip]
- * @property {readonly string[]} [include] Returns only these fields, and `_id`.
- * @property {readonly string[]} [exclude]
+ * @property {readonly Key[] | undefined} [sort]
+ * @property {number | undefined} [skip]
+ * @property {readonly string[] | undefined} [include] Returns only these fields, and `_id`.
+ * @property {readonly string[] | undefined} [exclude]
  */
 
 /**
  * @template T
  * @typedef {object} CollectionOptions
- * @property {boolean} [nativeTypes] Stores a `Date` as a date and a `Uint8Array` as bytes, and reads them back as such.
- * @property {Model<T>} [model] A Standard Schema, which checks each whole document that is written or read.
+ * @property {boolean | undefined} [nativeTypes] Stores a `Date` as a date and a `Uint8Array` as bytes, and reads them back as such.
+ * @property {Model<T> | undefined} [model] A Standard Schema, which checks each whole document that is written or read.
  */
 
 /**

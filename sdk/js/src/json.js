@@ -4,7 +4,6 @@ import { UUID, placeholder, revive } from './values.js';
 
 /** A number with fewer digits always survives as a double. */
 const LONG_NUMBER = /[\d.]{16}/;
-const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.]*/g;
 
 /** A number with a fraction that a double cannot hold, as its digits. */
 export class Decimal {
@@ -66,18 +65,17 @@ export function object(members) {
 }
 
 /**
- * Reads the text of a jsonb, which has neither exponents nor NUL. So NUL can mark the numbers that pass the parser as strings.
+ * Reads the text of a jsonb, which has no exponents.
  * @param {string} text
  * @param {boolean} nativeTypes
  * @returns {any}
  */
 export function parse(text, nativeTypes) {
   if (!LONG_NUMBER.test(text) && !text.includes('{"$')) return JSON.parse(text);
-  const marked = text.replace(STRING_OR_NUMBER, (token) => (token[0] === '"' || isExact(token) ? token : `"\\u0000${token}"`));
-  return JSON.parse(marked, (_, value) => {
+  return JSON.parse(text, (_, value, { source = '' }) => {
     if (typeof value === 'object' && value !== null) return revive(value, nativeTypes);
-    if (typeof value !== 'string' || value[0] !== '\0') return value;
-    return value.includes('.') ? new Decimal(value.slice(1)) : BigInt(value.slice(1));
+    if (typeof value !== 'number' || isExact(source)) return value;
+    return source.includes('.') ? new Decimal(source) : BigInt(source);
   });
 }
 

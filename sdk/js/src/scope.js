@@ -14,6 +14,10 @@ export class Scope {
   state = 'open';
   /** @type {unknown} This is what the attempt's function receives. */
   handle;
+  /** @type {Scope} */
+  root;
+  /** @type {Connection} It refuses every statement once the attempt has ended. */
+  connection;
   #cluster;
   #connection;
   #parent;
@@ -33,9 +37,7 @@ export class Scope {
     this.#parent = parent;
     // Transactions that schedule each other must not form a chain that grows forever.
     while (this.#outer && this.#outer.#cluster === cluster) this.#outer = this.#outer.#outer;
-    /** @type {Scope} */
     this.root = parent?.root ?? this;
-    /** @type {Connection} It refuses every statement once the attempt has ended. */
     this.connection = parent?.connection ?? this.#guard();
   }
 

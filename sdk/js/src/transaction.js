@@ -37,12 +37,12 @@ const LOSSES = ['40003', '57P01', '57P02', '57P03', '57P05', '08000', '08003', '
 
 /**
  * @typedef {object} TransactionOptions
- * @property {'read committed' | 'repeatable read' | 'serializable'} [isolation] By default the session's.
- * @property {boolean} [readOnly]
- * @property {number} [timeout] Milliseconds for all attempts together, 30,000 by default.
- * @property {AbortSignal} [signal] Ends the transaction early.
- * @property {(retry: Retry) => unknown} [onRetry] Called before each retry. An exception from it ends the transaction.
- * @property {boolean} [resolve] False saves the commit mark. A lost response to COMMIT then throws `OutcomeUnknown`.
+ * @property {'read committed' | 'repeatable read' | 'serializable' | undefined} [isolation] By default the session's.
+ * @property {boolean | undefined} [readOnly]
+ * @property {number | undefined} [timeout] Milliseconds for all attempts together, 30,000 by default.
+ * @property {AbortSignal | undefined} [signal] Ends the transaction early.
+ * @property {((retry: Retry) => unknown) | undefined} [onRetry] Called before each retry. An exception from it ends the transaction.
+ * @property {boolean | undefined} [resolve] False saves the commit mark. A lost response to COMMIT then throws `OutcomeUnknown`.
  */
 
 /**
@@ -54,7 +54,7 @@ const LOSSES = ['40003', '57P01', '57P02', '57P03', '57P05', '08000', '08003', '
  * @property {(setup: string) => Promise<unknown>} begin
  * @property {(statements: string) => Promise<unknown>} commit
  * @property {() => void} release
- * @property {() => Promise<void>} [undo] Restores an ORM's objects, once the attempt is known not to have committed.
+ * @property {(() => Promise<void>) | undefined} [undo] Restores an ORM's objects, once the attempt is known not to have committed.
  */
 
 /**

@@ -1,8 +1,4 @@
-/**
- * @param {Write<unknown>} write
- * @param {(document: unknown) => unknown} validate
- */
-export function writeJson(write: Write<unknown>, validate: (document: unknown) => unknown): Promise<string>;
+import type { Update, Where } from './operators.js';
 export type UpdateArguments = {
     filter: Where;
     update: Update | readonly Update[];
@@ -31,14 +27,14 @@ export type Write<T> = {
         filter: Where;
     };
 };
-/**
- * `matched` counts the documents that were updated or replaced.
- */
 export type BulkResult = {
     inserted: number;
     matched: number;
     upserted: number;
     deleted: number;
 };
-import type { Where } from './operators.js';
-import type { Update } from './operators.js';
+/**
+ * @param {Write<unknown>} write
+ * @param {(document: unknown) => unknown} validate
+ */
+export declare function writeJson(write: Write<unknown>, validate: (document: unknown) => unknown): Promise<string>;

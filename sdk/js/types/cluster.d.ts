@@ -1,22 +1,24 @@
+import pg from 'pg';
+import { Nodes } from './nodes.js';
 /**
  * An error and those that it wraps or aggregates. Sequelize wraps pg's in `parent`. The cause of an unknown outcome is left out,
  * because it must not lead to a retry.
  * @param {any} error
  * @returns {any[]}
  */
-export function causes(error: any): any[];
-declare const Connection_base: typeof import("pg").Client;
+export declare function causes(error: any): any[];
 /** pg's client, to the node that the cluster picks. */
-export class Connection extends Connection_base {
+export declare class Connection extends pg.Client {
+    #private;
+    node: string;
+    /** @type {Set<unknown>} What has broken the connection. */
+    failures: Set<unknown>;
     /**
      * @param {Cluster} cluster
      * @param {pg.ClientConfig} [config]
      * @param {string} [node]
      */
     constructor(cluster: Cluster, config?: pg.ClientConfig, node?: string);
-    /** @type {Set<unknown>} What has broken the connection. */
-    failures: Set<unknown>;
-    node: string;
     /**
      * @param {any} [callback]
      * @returns {any}
@@ -24,9 +26,16 @@ export class Connection extends Connection_base {
     connect(callback?: any): any;
     /** Closes the socket, which fails the statements that wait for it. */
     abort(reason?: string): void;
-    #private;
 }
-export class Cluster {
+export declare class Cluster {
+    #private;
+    nodes: Nodes;
+    nodeTimeout: number;
+    /** Not enumerable, so that logging a client does not show the password. */
+    config: import("pg").ClientConfig;
+    /** @type {Set<Connection>} */
+    connections: Set<Connection>;
+    isClosed: boolean;
     /**
      * @param {string[]} seeds
      * @param {pg.ClientConfig} config
@@ -36,13 +45,6 @@ export class Cluster {
         discover: boolean;
         nodeTimeout: number;
     });
-    /** @type {Set<Connection>} */
-    connections: Set<Connection>;
-    isClosed: boolean;
-    nodes: Nodes;
-    nodeTimeout: number;
-    /** Not enumerable, so that logging a client does not show the password. */
-    config: import("pg").ClientConfig;
     /**
      * The class that pools instantiate in place of `pg.Client`.
      * @returns {new (config?: pg.ClientConfig) => Connection}
@@ -68,8 +70,4 @@ export class Cluster {
     }): Promise<any[]>;
     requestDiscovery(): void;
     close(): void;
-    #private;
 }
-import pg from 'pg';
-import { Nodes } from './nodes.js';
-export {};

@@ -1,3 +1,45 @@
+import { ChangeStream } from './changes.js';
+import type { Client } from './client.js';
+import type { Cluster } from './cluster.js';
+import type { BulkResult, Write } from './bulk.js';
+import type { Model } from './model.js';
+import type { Key, Stage, Update, Where } from './operators.js';
+import type { Id } from './values.js';
+export type IdOf<T> = 0 extends 1 & T ? any : T extends {
+    _id: infer I;
+} ? I : string;
+export type Document<T> = {
+    id: IdOf<T>;
+    version: number;
+    value: T;
+};
+export type Page<T> = {
+    documents: Document<T>[];
+    next: string | undefined;
+};
+export type Change<T> = {
+    before: T | undefined;
+    after: Document<T>;
+};
+export type FindOptions = {
+    sort?: readonly Key[] | undefined;
+    skip?: number | undefined;
+    /**
+     * Returns only these fields, and `_id`.
+     */
+    include?: readonly string[] | undefined;
+    exclude?: readonly string[] | undefined;
+};
+export type CollectionOptions<T> = {
+    /**
+     * Stores a `Date` as a date and a `Uint8Array` as bytes, and reads them back as such.
+     */
+    nativeTypes?: boolean | undefined;
+    /**
+     * A Standard Schema, which checks each whole document that is written or read.
+     */
+    model?: Model<T> | undefined;
+};
 /**
  * @template T
  * @typedef {0 extends 1 & T ? any : T extends { _id: infer I } ? I : string} IdOf
@@ -19,22 +61,23 @@
  */
 /**
  * @typedef {object} FindOptions
- * @property {readonly Key[]} [sort]
- * @property {number} [skip]
- * @property {readonly string[]} [include] Returns only these fields, and `_id`.
- * @property {readonly string[]} [exclude]
+ * @property {readonly Key[] | undefined} [sort]
+ * @property {number | undefined} [skip]
+ * @property {readonly string[] | undefined} [include] Returns only these fields, and `_id`.
+ * @property {readonly string[] | undefined} [exclude]
  */
 /**
  * @template T
  * @typedef {object} CollectionOptions
- * @property {boolean} [nativeTypes] Stores a `Date` as a date and a `Uint8Array` as bytes, and reads them back as such.
- * @property {Model<T>} [model] A Standard Schema, which checks each whole document that is written or read.
+ * @property {boolean | undefined} [nativeTypes] Stores a `Date` as a date and a `Uint8Array` as bytes, and reads them back as such.
+ * @property {Model<T> | undefined} [model] A Standard Schema, which checks each whole document that is written or read.
  */
 /**
  * A call joins the transaction that it is made in. Outside one, a write is applied exactly once.
  * @template {object} T
  */
-export class Collection<T extends object> {
+export declare class Collection<T extends object> {
+    #private;
     /**
      * @param {Client} client
      * @param {Cluster} cluster
@@ -203,64 +246,8 @@ export class Collection<T extends object> {
      * @param {import('./changes.js').ChangeOptions} [options]
      * @returns {ChangeStream<{ id: IdOf<T> | null, document: Document<T> | null }>}
      */
-    changes(slot: string, options?: import("./changes.js").ChangeOptions): ChangeStream<{
+    changes(slot: string, options?: import('./changes.js').ChangeOptions): ChangeStream<{
         id: IdOf<T> | null;
         document: Document<T> | null;
     }>;
-    #private;
 }
-export type IdOf<T> = 0 extends 1 & T ? any : T extends {
-    _id: infer I;
-} ? I : string;
-/**
- * A stored document. Its version is 1 after the insert, and one more after each update.
- */
-export type Document<T> = {
-    id: IdOf<T>;
-    version: number;
-    value: T;
-};
-/**
- * `next` is the `after` of the next page, or undefined on the last.
- */
-export type Page<T> = {
-    documents: Document<T>[];
-    next: string | undefined;
-};
-/**
- * `before` is undefined if the document was inserted.
- */
-export type Change<T> = {
-    before: T | undefined;
-    after: Document<T>;
-};
-export type FindOptions = {
-    sort?: readonly Key[] | undefined;
-    skip?: number | undefined;
-    /**
-     * Returns only these fields, and `_id`.
-     */
-    include?: readonly string[] | undefined;
-    exclude?: readonly string[] | undefined;
-};
-export type CollectionOptions<T> = {
-    /**
-     * Stores a `Date` as a date and a `Uint8Array` as bytes, and reads them back as such.
-     */
-    nativeTypes?: boolean | undefined;
-    /**
-     * A Standard Schema, which checks each whole document that is written or read.
-     */
-    model?: Model<T> | undefined;
-};
-import type { Key } from './operators.js';
-import type { Id } from './values.js';
-import type { Where } from './operators.js';
-import type { Update } from './operators.js';
-import type { Write } from './bulk.js';
-import type { BulkResult } from './bulk.js';
-import type { Stage } from './operators.js';
-import { ChangeStream } from './changes.js';
-import type { Client } from './client.js';
-import type { Cluster } from './cluster.js';
-import type { Model } from './model.js';

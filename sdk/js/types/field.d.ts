@@ -1,12 +1,15 @@
+import type { Decimal } from './json.js';
+import type { Key, Update, Where } from './operators.js';
 /** @import { Decimal } from './json.js' */
 /** @import { Key, Update, Where } from './operators.js' */
 /**
  * Makes filters, updates and sort keys for a field.
  * @param {string} path Such as `customer.id`.
  */
-export function field(path: string): Field;
+export declare function field(path: string): Field;
 /** Each method has the meaning of MongoDB's operator of that name. */
-export class Field {
+export declare class Field {
+    #private;
     /** @param {string} path */
     constructor(path: string);
     /** @param {unknown} value */
@@ -97,9 +100,4 @@ export class Field {
     asc(): Key;
     /** @returns {Key} */
     desc(): Key;
-    #private;
 }
-import type { Where } from './operators.js';
-import type { Update } from './operators.js';
-import type { Decimal } from './json.js';
-import type { Key } from './operators.js';

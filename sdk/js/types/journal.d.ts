@@ -1,4 +1,8 @@
-export class Journal {
+export declare class Journal {
+    #private;
+    /** @type {(() => unknown)[]} */
+    afterCommit: (() => unknown)[];
+    hasEnded: boolean;
     /** @param {any} transaction */
     static of(transaction: any): Journal | undefined;
     /**
@@ -6,9 +10,6 @@ export class Journal {
      * @param {any} model
      */
     static instrument({ prototype }: any): void;
-    /** @type {(() => unknown)[]} */
-    afterCommit: (() => unknown)[];
-    hasEnded: boolean;
     /**
      * Also covers Sequelize's own savepoints, such as that of `findOrCreate`, whose hooks would run before the commit.
      * @param {any} transaction
@@ -17,5 +18,4 @@ export class Journal {
     attach(transaction: any, hooks?: (() => unknown)[]): void;
     /** Restores the instances, and forgets the transaction's calls. */
     undo(): Promise<void>;
-    #private;
 }

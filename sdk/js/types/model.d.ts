@@ -1,3 +1,16 @@
+export type Validation<T> = {
+    value: T;
+    issues?: undefined;
+} | {
+    issues: readonly {
+        message: string;
+    }[];
+};
+export type Model<T> = {
+    '~standard': {
+        validate: (value: unknown) => Validation<T> | Promise<Validation<T>>;
+    };
+};
 /**
  * @template T
  * @typedef {{ value: T, issues?: undefined } | { issues: readonly { message: string }[] }} Validation
@@ -13,17 +26,4 @@
  * @param {any} document
  * @returns {Promise<T>}
  */
-export function validated<T extends object>(model: Model<T>, document: any): Promise<T>;
-export type Validation<T> = {
-    value: T;
-    issues?: undefined;
-} | {
-    issues: readonly {
-        message: string;
-    }[];
-};
-export type Model<T> = {
-    "~standard": {
-        validate: (value: unknown) => Validation<T> | Promise<Validation<T>>;
-    };
-};
+export declare function validated<T extends object>(model: Model<T>, document: any): Promise<T>;

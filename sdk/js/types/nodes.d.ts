@@ -3,12 +3,12 @@
  * @param {string} url
  * @returns {{ seeds: string[], config: import('pg').ClientConfig }}
  */
-export function parseUrl(url: string): {
+export declare function parseUrl(url: string): {
     seeds: string[];
-    config: import("pg").ClientConfig;
+    config: import('pg').ClientConfig;
 };
 /** @param {string} address */
-export function split(address: string): {
+export declare function split(address: string): {
     host: string;
     port: number;
 };
@@ -18,19 +18,19 @@ export function split(address: string): {
  * @param {number} timeout
  * @returns {Promise<boolean>}
  */
-export function isSilent(address: string, timeout: number): Promise<boolean>;
+export declare function isSilent(address: string, timeout: number): Promise<boolean>;
 /** The seeds, which the application gave and which always stay, and the discovered nodes. */
-export class Nodes {
-    /** @param {string[]} seeds */
-    constructor(seeds: string[]);
+export declare class Nodes {
+    #private;
     /** @type {string[]} */
     discovered: string[];
     /** @type {Set<string>} */
     silent: Set<string>;
+    /** @param {string[]} seeds */
+    constructor(seeds: string[]);
     all(): string[];
     /** The next healthy node in round-robin order, or else the one that failed longest ago. */
     pick(): string;
     /** @param {string} node */
     setFailed(node: string): void;
-    #private;
 }

@@ -4,12 +4,12 @@
  * @param {unknown} options
  * @param {readonly string[]} [known]
  */
-export function checkOptions(method: string, options: unknown, known?: readonly string[]): void;
+export declare function checkOptions(method: string, options: unknown, known?: readonly string[]): void;
 /**
  * The cluster chooses each connection's node, so a driver's options must not name another server.
  * @param {{ [name: string]: any }} options
  * @param {string[]} nodes
  */
-export function checkAddress(options: {
+export declare function checkAddress(options: {
     [name: string]: any;
 }, nodes: string[]): void;

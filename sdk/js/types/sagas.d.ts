@@ -1,3 +1,21 @@
+import type { Client } from './client.js';
+export type SagaState = 'running' | 'compensating' | 'completed' | 'compensated' | 'stuck';
+export type Saga = {
+    id: string;
+    name: string;
+    state: SagaState;
+    idempotencyKey: string | null;
+    error: string | null;
+    started: Date;
+    ended: Date | null;
+};
+export type SagaStep = {
+    name: string;
+    compensates: boolean;
+    state: string;
+    attempts: number;
+    error: string | null;
+};
 /** @typedef {'running' | 'compensating' | 'completed' | 'compensated' | 'stuck'} SagaState */
 /**
  * A row of `pg_sagas`.
@@ -9,7 +27,8 @@
  * @typedef {{ name: string, compensates: boolean, state: string, attempts: number, error: string | null }} SagaStep
  */
 /** Starts, awaits, inspects and repairs sagas. Each call is a transaction, or joins the one that it is made in. */
-export class Sagas {
+export declare class Sagas {
+    #private;
     /** @param {Client} client */
     constructor(client: Client);
     /**
@@ -59,29 +78,4 @@ export class Sagas {
      * @param {string} reason
      */
     abort(id: string, reason: string): Promise<void>;
-    #private;
 }
-export type SagaState = "running" | "compensating" | "completed" | "compensated" | "stuck";
-/**
- * A row of `pg_sagas`.
- */
-export type Saga = {
-    id: string;
-    name: string;
-    state: SagaState;
-    idempotencyKey: string | null;
-    error: string | null;
-    started: Date;
-    ended: Date | null;
-};
-/**
- * A row of `pg_saga_steps`: a step that has begun, or its compensation.
- */
-export type SagaStep = {
-    name: string;
-    compensates: boolean;
-    state: string;
-    attempts: number;
-    error: string | null;
-};
-import type { Client } from './client.js';

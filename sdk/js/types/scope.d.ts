@@ -1,5 +1,21 @@
+import type { Cluster, Connection } from './cluster.js';
 /** An attempt, or a savepoint in it. */
-export class Scope {
+export declare class Scope {
+    #private;
+    /** @type {'open' | 'returned' | 'failed' | 'committed'} */
+    state: 'open' | 'returned' | 'failed' | 'committed';
+    /** @type {unknown} This is what the attempt's function receives. */
+    handle: unknown;
+    /** @type {Scope} */
+    root: Scope;
+    /** @type {Connection} It refuses every statement once the attempt has ended. */
+    connection: Connection;
+    /**
+     * @param {Cluster} cluster
+     * @param {Connection} connection
+     * @param {Scope} [parent]
+     */
+    constructor(cluster: Cluster, connection: Connection, parent?: Scope);
     /**
      * The scope that the caller was started in, even if it has ended. A released savepoint has become part of its parent.
      * @param {Cluster} cluster
@@ -10,20 +26,6 @@ export class Scope {
      * @param {Cluster} cluster
      */
     static parent(cluster: Cluster): Scope | undefined;
-    /**
-     * @param {Cluster} cluster
-     * @param {Connection} connection
-     * @param {Scope} [parent]
-     */
-    constructor(cluster: Cluster, connection: Connection, parent?: Scope);
-    /** @type {'open' | 'returned' | 'failed' | 'committed'} */
-    state: "open" | "returned" | "failed" | "committed";
-    /** @type {unknown} This is what the attempt's function receives. */
-    handle: unknown;
-    /** @type {Scope} */
-    root: Scope;
-    /** @type {Connection} It refuses every statement once the attempt has ended. */
-    connection: Connection;
     /** @returns {boolean} */
     get isOpen(): boolean;
     /**
@@ -47,7 +49,4 @@ export class Scope {
      * @returns {Promise<T>}
      */
     savepoint<T>(run: () => T | Promise<T>, onRollback?: () => unknown): Promise<T>;
-    #private;
 }
-import type { Connection } from './cluster.js';
-import type { Cluster } from './cluster.js';
