@@ -1,88 +1,120 @@
-// Prisma: `migrate dev` there and back, `db pull`, and what the generated client does with the rows.
-// It runs in a copy of this directory: like a developer it edits the schema, and Prisma writes migrations.
+// Prisma: migrations there and back, `contract infer`, and what the client does with the rows.
+// It runs in a copy of this directory: like a developer it edits the contract, and Prisma writes migrations.
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { adapter } from './adapter.mjs';
+import { all } from '@prisma/orm-postgres/orm-client';
+import postgres, { BigNumber, IsolationLevel } from '@prisma/orm-postgres/runtime';
+import { contractFromJson } from '@prisma/orm-postgres/static';
+import { url } from './prisma.config.ts';
 
-/** What Prisma's command line prints; it does not look for a newer version of itself. */
+/** What Prisma's command line prints; it sends no telemetry, and does not look for a newer version of itself. */
 function prisma(...args) {
-  const env = { ...process.env, CHECKPOINT_DISABLE: '1' };
+  const env = { ...process.env, DO_NOT_TRACK: '1', NO_UPDATE_NOTIFIER: '1' };
   return execFileSync('node_modules/.bin/prisma', args, { env, encoding: 'utf8', stdio: 'pipe', timeout: 120_000 });
 }
 
-/** Lets Prisma find, write and apply the migration that leads to `schema`. */
-function migrate(name, schema) {
-  writeFileSync('edited.prisma', schema);
-  return prisma('migrate', 'dev', '--schema', 'edited.prisma', '--name', name, '--skip-generate');
+/** Lets Prisma find, write and apply the migration that leads to `contract`. It drops only the models in `deleted`. */
+function migrate(name, contract, deleted = []) {
+  writeFileSync('contract.prisma', contract);
+  prisma('contract', 'emit');
+  prisma('migration', 'plan', '--name', name, ...deleted.flatMap((model) => ['--delete', model]));
+  // Without the option, Prisma in CI does not record where the next plan starts.
+  prisma('db', 'migrate', '--advance-ref', 'db');
 }
+
+const readJson = (path) => JSON.parse(readFileSync(path, 'utf8'));
+/** A client for the contract that was emitted last. */
+const connect = () => postgres({ contract: contractFromJson(readJson('contract.json')), url });
 
 /** Relations, JSON, arrays and aggregates. */
 async function useRelations(db) {
-  await db.product.createMany({ data: [{ code: 'cup', stock: 3 }, { code: 'pot' }, { code: 'cup' }], skipDuplicates: true });
-  const gift = { labels: ['gift', 'fragile'], total: '34.99', products: { connect: [{ code: 'cup' }, { code: 'pot' }] } };
+  const { Customer, Order, Product } = db.orm.public;
+  await Product.createAll([{ code: 'cup', stock: 3n }, { code: 'pot' }, { code: 'cup' }], { onConflict: 'skip' });
+  const gift = {
+    labels: ['gift', 'fragile'],
+    total: new BigNumber('34.99'),
+    products: (products) => products.connect([{ code: 'cup' }, { code: 'pot' }]),
+  };
   const settings = { news: true, langs: ['en', 'pl'] };
-  await db.customer.create({
-    data: { email: 'ann@example.org', name: 'Ann', settings, orders: { create: [gift, { total: 5 }] } },
+  await Customer.create({
+    email: 'ann@example.org',
+    name: 'Ann',
+    settings,
+    orders: (orders) => orders.create([gift, { total: new BigNumber(5) }]),
   });
-  const ann = await db.customer.findFirstOrThrow({
-    where: {
-      name: { startsWith: 'an', mode: 'insensitive' },
-      settings: { path: ['langs'], array_contains: ['pl'] },
-      orders: { some: { products: { some: { code: 'pot' } } } },
-    },
-    include: {
-      _count: true,
-      orders: { where: { labels: { hasSome: ['gift', 'heavy'] } }, include: { products: { orderBy: { code: 'asc' } } } },
-    },
-  });
-  assert.deepEqual([ann.settings, ann._count.orders, ann.orders.length], [settings, 2, 1]);
-  const [{ id, products }] = ann.orders;
+  const gifts = (orders) => orders
+    .where((order, { fns }) => fns.raw`${order.labels} && ARRAY[${'gift'}, ${'heavy'}]`.returns('pg/bool@1'))
+    .include('products', (products) => products.orderBy((product) => product.code.asc()));
+  const ann = await Customer
+    .where((customer) => customer.name.ilike('an%'))
+    .where((customer, { fns }) => fns.raw`${customer.settings} -> 'langs' @> ${'["pl"]'}::jsonb`.returns('pg/bool@1'))
+    .where((customer) => customer.orders.some((order) => order.products.some({ code: 'pot' })))
+    .include('orders', (orders) => orders.combine({ count: orders.count(), gifts: gifts(orders) }))
+    .first();
+  assert.deepEqual([ann.settings, ann.orders.count, ann.orders.gifts.length], [settings, 2, 1]);
+  const [{ id, products }] = ann.orders.gifts;
   assert.deepEqual(products, [{ code: 'cup', stock: 3n }, { code: 'pot', stock: 0n }]);
-  const paid = await db.order.update({ where: { id }, data: { status: 'paid', labels: { push: 'sent' } } });
+  const paid = await Order.where({ id }).updateFirst((order, { fns }) => ({
+    status: 'paid',
+    labels: fns.raw`array_append(${order.labels}, ${'sent'})`.returns({ codecId: 'pg/text@1', many: { elementNullable: false } }),
+  }));
   assert.deepEqual(paid.labels, ['gift', 'fragile', 'sent']);
-  const sums = await db.order.groupBy({ by: 'status', _sum: { total: true }, orderBy: { status: 'asc' } });
-  assert.deepEqual(sums.map((row) => `${row.status} ${row._sum.total}`), ['open 5', 'paid 34.99']);
+  const sums = await Order.groupBy('status').orderBy((order) => order.status.asc()).aggregate((rows) => ({ total: rows.sum('total') }));
+  assert.deepEqual(sums.map((row) => `${row.status} ${row.total}`), ['open 5', 'paid 34.99']);
 }
 
 /** Upserts, transactions and constraints. */
 async function useTransactions(db) {
+  const { Order, Product } = db.orm.public;
   const bob = { email: 'bob@example.org' };
-  const upsert = () => db.customer.upsert({ where: bob, create: { ...bob, name: 'Bob' }, update: { name: 'Rob' } });
-  const [made, changed] = await db.$transaction([upsert(), upsert()], { isolationLevel: 'Serializable' });
+  const upsert = (tx) => tx.orm.public.Customer.upsert({ conflictOn: ['email'], create: { ...bob, name: 'Bob' }, update: { name: 'Rob' } });
+  const twice = async (tx) => [await upsert(tx), await upsert(tx)];
+  const [made, changed] = await db.transaction(twice, { isolationLevel: IsolationLevel.Serializable });
   assert.deepEqual([made.name, changed.name, changed.id], ['Bob', 'Rob', made.id]);
-  const failed = db.$transaction(async (tx) => {
-    await tx.product.updateMany({ data: { stock: { increment: 10 } } });
-    await tx.customer.create({ data: { ...bob, name: 'Second Bob' } });
+  const failed = db.transaction(async (tx) => {
+    await tx.orm.public.Product.where(all()).updateAll((product, { fns }) => ({ stock: fns.add(product.stock, 10n) }));
+    await tx.orm.public.Customer.create({ ...bob, name: 'Second Bob' });
   });
-  await assert.rejects(failed, { code: 'P2002' });
-  assert.equal(await db.product.count({ where: { stock: { gte: 10 } } }), 0);
-  await assert.rejects(db.order.create({ data: { customerId: 0, total: 1 } }), { code: 'P2003' });
+  await assert.rejects(failed, { sqlState: '23505' });
+  assert.deepEqual(await Product.where((product) => product.stock.gte(10n)).all(), []);
+  await assert.rejects(Order.create({ customerId: 0, total: new BigNumber(1) }), { sqlState: '23503' });
 }
 
-const first = readFileSync('schema.prisma', 'utf8');
-const second = first.replace('  paid\n', '$&  sent\n').replace('  orders Order[]', '  remark String? @default("none")\n$&');
+const first = readFileSync('contract.prisma', 'utf8');
+const second = first.replace('  paid = "paid"\n', '$&  sent = "sent"\n').replace('model Product {\n', '$&  remark String? @default("none")\n');
 const empty = first.slice(0, first.indexOf('model '));
-/** The lines of a schema's models, whatever their order and their blanks. */
-const lines = (schema) => schema.slice(schema.indexOf('model ')).replaceAll(/ +/g, ' ').split('\n').filter(Boolean).sort();
+/** The lines of a contract's models, whatever their order and their blanks. */
+const lines = (contract) => contract.slice(contract.indexOf('model ')).split('\n')
+  .map((line) => line.trim().replaceAll(/ +/g, ' ')).filter((line) => line && line !== '}').sort();
+/** The database knows a many-to-many relation only as its join table. */
+const MANY_TO_MANY = /^ {2}(products {6}Product|orders {8}Order)\[\]$/gm;
 
-rmSync('migrations', { recursive: true, force: true });
+for (const path of ['migrations', 'inferred.prisma']) rmSync(path, { recursive: true, force: true });
 migrate('tables', first);
-prisma('generate');
-const { Prisma, PrismaClient } = await import('@prisma/client');
-const db = new PrismaClient({ adapter });
-await useRelations(db);
-await useTransactions(db);
+{
+  await using db = connect();
+  await useRelations(db);
+  await useTransactions(db);
+}
 
 migrate('remark', second);
-assert.deepEqual(await db.$queryRaw`SELECT remark FROM "Product" WHERE code = ${'cup'}`, [{ remark: 'none' }]);
-assert.match(migrate('nothing', second), /Already in sync/);
-assert.deepEqual(lines(prisma('db', 'pull', '--print')), lines(second));
+prisma('db', 'verify', '--strict');
+prisma('contract', 'infer', '--output', 'inferred.prisma');
+assert.deepEqual(lines(readFileSync('inferred.prisma', 'utf8')), lines(second.replaceAll(MANY_TO_MANY, '')));
+{
+  await using db = connect();
+  const remarks = db.raw.sql`SELECT remark FROM "Product" WHERE code = ${'cup'}`.returnsRow({ remark: 'pg/text@1' });
+  assert.deepEqual(await db.query(remarks.build()), [{ remark: 'none' }]);
+  await db.transaction(async (tx) => {
+    await tx.orm.public.Customer.where(all()).deleteAndCount();
+    await tx.orm.public.Product.where(all()).deleteAndCount();
+  });
+  assert.deepEqual(await db.orm.public.Order.aggregate((rows) => ({ count: rows.count() })), { count: 0 });
+}
 
-await db.$transaction([db.customer.deleteMany(), db.product.deleteMany()]);
-assert.equal(await db.order.count(), 0);
-migrate('back', empty);
-const left = await db.$queryRaw`SELECT tablename FROM pg_tables WHERE schemaname = 'public'`;
-assert.deepEqual(left, [{ tablename: '_prisma_migrations' }]);
-await db.$disconnect();
-console.log(`Prisma ${Prisma.prismaVersion.client}: migrate dev there and back, db pull gives the schema`);
+migrate('back', empty, ['Customer', 'Order', 'OrderProduct', 'Product']);
+await using db = connect();
+const left = db.raw.sql`SELECT tablename FROM pg_tables WHERE schemaname = 'public'`.returnsRow({ tablename: 'pg/text@1' });
+assert.deepEqual(await db.query(left.build()), []);
+console.log(`Prisma ${readJson('node_modules/prisma/package.json').version}: migrations there and back, contract infer gives the contract`);

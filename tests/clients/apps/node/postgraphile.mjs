@@ -3,7 +3,11 @@ import assert from 'node:assert/strict';
 import { createServer } from 'node:http';
 import { once } from 'node:events';
 import pg from 'pg';
-import postgraphile from 'postgraphile';
+import { postgraphile } from 'postgraphile';
+import { makePgService } from 'postgraphile/adaptors/pg';
+import { grafserv } from 'postgraphile/grafserv/node';
+import { PostGraphileAmberPreset } from 'postgraphile/presets/amber';
+import { makeV4Preset } from 'postgraphile/presets/v4';
 
 const pool = new pg.Pool();
 await pool.query(`
@@ -13,9 +17,14 @@ await pool.query(`
   CREATE FUNCTION author_initial(a author) RETURNS text STABLE LANGUAGE sql AS 'SELECT left(a.name, 1)';
   CREATE FUNCTION search(word text) RETURNS SETOF book STABLE LANGUAGE sql AS 'SELECT * FROM book WHERE title ~* word'`);
 
-const api = postgraphile.postgraphile(pool, 'public', { ignoreRBAC: false, disableQueryLog: true });
-const server = createServer(api).listen(0, '127.0.0.1');
-await once(server, 'listening');
+// The V4 preset also offers relations and orders on columns that have no index.
+const api = postgraphile({
+  extends: [PostGraphileAmberPreset, makeV4Preset({ ignoreRBAC: false })],
+  pgServices: [makePgService({ pool, schemas: ['public'] })],
+});
+const server = createServer();
+await api.createServ(grafserv).addTo(server);
+await once(server.listen(0, '127.0.0.1'), 'listening');
 async function graphql(query) {
   const request = { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify({ query }) };
   const { data, errors } = await (await fetch(`http://127.0.0.1:${server.address().port}/graphql`, request)).json();
@@ -37,4 +46,5 @@ assert.deepEqual((await graphql('{ search(word: "rain") { nodes { tags } } }')).
 await graphql('mutation { deleteBookById(input: { id: 1 }) { book { title } } }');
 assert.equal((await graphql('{ allBooks { totalCount } }')).allBooks.totalCount, 1);
 server.close();
+await api.release();
 await pool.end();
