@@ -11,11 +11,9 @@ import time
 import urllib.request
 from collections.abc import Callable, Iterable
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import psycopg
-
-T = TypeVar("T")
 
 PASSWORD = "correct-horse-battery"
 TIMEOUT = 120
@@ -23,7 +21,7 @@ TIMEOUT = 120
 HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
-def eventually(what: str, check: Callable[[], T | None]) -> T:
+def eventually[T](what: str, check: Callable[[], T | None]) -> T:
     """Polls until `check` returns a true value."""
     deadline = time.monotonic() + TIMEOUT
     while not (result := check()):
@@ -51,7 +49,7 @@ def make_certificate(directory: Path, name: str, *options: str) -> None:
 
 
 class Node:
-    def __init__(self, cluster: "Cluster") -> None:
+    def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
         self.port, self.http_port, self.rpc_port = (reserve_port(cluster.cleanup) for _ in range(3))
         self.address = f"127.0.0.1:{self.port}"

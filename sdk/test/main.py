@@ -10,7 +10,6 @@ import time
 import traceback
 from collections.abc import Callable
 from pathlib import Path
-from typing import TypeVar
 
 import changes
 import documents
@@ -21,8 +20,6 @@ import scenarios
 import transfers
 from agent import Agent
 from cluster import Cluster
-
-C = TypeVar("C")
 
 ORMS = {"django", "sqlalchemy", "sqlalchemy-async", "sequelize", "gorm", "diesel"}
 MISUSE: list[scenarios.Scenario] = [misuse.misuse, misuse.misuse_with_faults]
@@ -48,7 +45,7 @@ def is_chosen(scenario: Callable[..., object], args: argparse.Namespace) -> bool
     return scenario.__name__ in args.only if args.only else args.slow or scenario not in SLOW
 
 
-def run(name: str, scenario: Callable[[C], str | None], context: C, cluster: Cluster) -> None:
+def run[C](name: str, scenario: Callable[[C], str | None], context: C, cluster: Cluster) -> None:
     """Exits at a failure, which may have left the cluster in any state."""
     began = time.monotonic()
     try:

@@ -12,6 +12,7 @@ tools=${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb
 cache=$tools/sdk
 export PATH="$tools/go/bin:$PATH" PYTHONDONTWRITEBYTECODE=1 PIP_DISABLE_PIP_VERSION_CHECK=1
 mkdir -p "$cache/js"
+python=$("$root/scripts/venv.sh" "$cache/venv" "$sdk/test/requirements.txt")
 
 # Runs the command $1 unless the files after it are as they were at its last success.
 if_changed() {
@@ -22,10 +23,7 @@ if_changed() {
     $step
     echo "$sum" >"$cache/$step.sum"
 }
-pip() {
-    "$cache/venv/bin/pip" --version >/dev/null 2>&1 || python3 -m venv --clear "$cache/venv"
-    "$cache/venv/bin/pip" -q "$@"
-}
+pip() { "$python" -m pip -q "$@"; }
 wheel() { pip wheel --no-deps --wheel-dir "$1" "$sdk/python"; }
 tarball() { (cd "$root" && npm pack --silent --pack-destination "$1"); }
 go_module() (
@@ -51,7 +49,7 @@ cargo_in() (
 install_python() {
     rm -rf "$cache/wheel"
     wheel "$cache/wheel"
-    pip install -r "$sdk/test/requirements.txt" "$cache"/wheel/*.whl
+    pip install "$cache"/wheel/*.whl
     pip install --no-deps --force-reinstall "$cache"/wheel/*.whl
 }
 install_js() (
@@ -75,7 +73,9 @@ install_rust() {
     tar -xzmf "$cache"/crate/*.crate -C "$cache/crate/source" --strip-components 1
 }
 install() {
-    if_changed install_python "$sdk/python" "$sdk/test/requirements.txt"
+    # A new environment lacks the wheel.
+    "$python" -c 'import phantomdb' 2>/dev/null || rm -f "$cache/install_python.sum"
+    if_changed install_python "$sdk/python"
     if_changed install_js "$sdk/js" "$root/package.json" "$sdk/test/package.json"
     cp "$sdk"/test/agents/*.mjs "$cache/js"
 }
@@ -122,6 +122,6 @@ case $1 in
         # Unoptimized code would say nothing about the overhead.
         case " $* " in *" --overhead "*) profile=release ;; *) profile=dev ;; esac
         cargo_in "$cache/crate/source" build --example agent --profile $profile
-        exec "$cache/venv/bin/python" "$sdk/test/main.py" "$cache" "$@"
+        exec "$python" "$sdk/test/main.py" "$cache" "$@"
         ;;
 esac

@@ -3,11 +3,10 @@
 import contextlib
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
-from typing import Any, TypeVar, overload
+from typing import Any, Self, Unpack, overload
 
 import psycopg
 from psycopg_pool import AsyncConnectionPool
-from typing_extensions import Self, Unpack
 
 from ._changes import AsyncChangeStream, RowEvent, row_batch
 from ._cluster import NODE_TIMEOUT, Cluster, parse
@@ -29,8 +28,7 @@ from ._transaction import (
     resolve_async,
 )
 
-T = TypeVar("T")
-Function = Callable[[psycopg.AsyncConnection[Any]], Awaitable[T]]
+type Function[T] = Callable[[psycopg.AsyncConnection[Any]], Awaitable[T]]
 
 
 def new_pool(cluster: Cluster, size: int, **overrides: Any) -> AsyncConnectionPool[psycopg.AsyncConnection[Any]]:
@@ -76,7 +74,7 @@ class AsyncClient:
         async with self._follower_pool.connection() as connection:
             yield connection
 
-    async def transaction(self, function: Function[T], /, **options: Unpack[TransactionOptions]) -> T:
+    async def transaction[T](self, function: Function[T], /, **options: Unpack[TransactionOptions]) -> T:
         """Runs the function in a transaction that commits at most once, and returns the result of the run that committed.
 
         The function runs again after a conflict or a lost connection. A nested call is a savepoint, and ignores its options.
@@ -100,7 +98,7 @@ class AsyncClient:
     def collection(self, name: str, *, parse_float: ParseFloat = ...) -> AsyncCollection[dict[str, Any]]: ...
 
     @overload
-    def collection(self, name: str, type: Callable[..., T], *, parse_float: ParseFloat = ...) -> AsyncCollection[T]: ...
+    def collection[T](self, name: str, type: Callable[..., T], *, parse_float: ParseFloat = ...) -> AsyncCollection[T]: ...
 
     def collection(
         self, name: str, type: Callable[..., Any] = dict, *, parse_float: ParseFloat = float_or_decimal
@@ -128,7 +126,7 @@ class AsyncClient:
         await self.close()
 
 
-async def run_on(connection: psycopg.AsyncConnection[Any], attempt: Attempt[T], function: Function[T]) -> None:
+async def run_on[T](connection: psycopg.AsyncConnection[Any], attempt: Attempt[T], function: Function[T]) -> None:
     handle = AsyncHandle.of(connection, attempt)
     with attempt.using(handle):
         try:

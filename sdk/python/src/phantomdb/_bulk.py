@@ -1,20 +1,17 @@
 """The operations of `bulk_write`, and its result."""
 
 import dataclasses
-from typing import Generic, TypeVar
 
 from ._operators import Update, Where
 
-T = TypeVar("T")
-
 
 @dataclasses.dataclass(frozen=True)
-class InsertOne(Generic[T]):
+class InsertOne[T]:
     document: T
 
 
 @dataclasses.dataclass(frozen=True)
-class ReplaceOne(Generic[T]):
+class ReplaceOne[T]:
     where: Where
     document: T
     upsert: bool = False
@@ -44,7 +41,7 @@ class DeleteMany:
     where: Where
 
 
-Write = InsertOne[T] | ReplaceOne[T] | UpdateOne | UpdateMany | DeleteOne | DeleteMany
+type Write[T] = InsertOne[T] | ReplaceOne[T] | UpdateOne | UpdateMany | DeleteOne | DeleteMany
 
 
 @dataclasses.dataclass(frozen=True)

@@ -7,10 +7,9 @@ import json
 import time
 from collections.abc import Callable, Sequence
 from datetime import datetime
-from typing import Any, Generic, Literal, TypeVar
+from typing import Any, Literal, Self
 
 from psycopg.errors import ObjectInUse
-from typing_extensions import Self
 
 from ._ids import from_key
 from ._json import float_or_decimal, int_or_decimal
@@ -19,8 +18,6 @@ from ._runner import AsyncRunner, Runner
 from ._statements import Document, Rows, Statement, Statements, nothing
 from ._transaction import TIMEOUT, Backoff
 
-T = TypeVar("T")
-E = TypeVar("E")
 Operation = Literal["insert", "update", "delete", "truncate", "message"]
 
 SELECT = """SELECT c.end_lsn::text, c.lsn::text, commit_time, operation, {}
@@ -54,14 +51,14 @@ class RowEvent(Event):
 
 
 @dataclasses.dataclass(slots=True)
-class DocumentEvent(Event, Generic[T]):
+class DocumentEvent[T](Event):
     id: Any
     """None after a truncation."""
     document: Document[T] | None
     """The result of an insert or update."""
 
 
-class Batch(Generic[E]):
+class Batch[E]:
     """The changes that are fetched and not yet returned. `convert` gives None for one to skip."""
 
     def __init__(
@@ -100,7 +97,7 @@ def row_batch(slot: str, publications: Sequence[str] | None) -> Batch[RowEvent]:
     return Batch(slot, publications, ROW_COLUMNS, convert)
 
 
-def document_batch(slot: str, publications: Sequence[str] | None, statements: Statements[T]) -> Batch[DocumentEvent[T]]:
+def document_batch[T](slot: str, publications: Sequence[str] | None, statements: Statements[T]) -> Batch[DocumentEvent[T]]:
     def convert(row: Any) -> DocumentEvent[T] | None:
         end_lsn, lsn, commit_time, operation, key, text, version, is_ours = row
         if not is_ours:
@@ -118,7 +115,7 @@ def delay_after(error: ObjectInUse, backoff: Backoff) -> float:
     return delay
 
 
-class ChangeStream(Generic[E]):
+class ChangeStream[E]:
     """An endless iterator, for one thread. It delivers each change at least once, in the order of the commits."""
 
     def __init__(self, batch: Batch[E], runner: Runner) -> None:
@@ -148,7 +145,7 @@ class ChangeStream(Generic[E]):
                 time.sleep(delay_after(error, backoff))
 
 
-class AsyncChangeStream(Generic[E]):
+class AsyncChangeStream[E]:
     """It mirrors `ChangeStream`."""
 
     def __init__(self, batch: Batch[E], runner: AsyncRunner) -> None:

@@ -3,11 +3,10 @@
 import contextlib
 import time
 from collections.abc import Callable, Sequence
-from typing import Any, TypeVar, overload
+from typing import Any, Self, Unpack, overload
 
 import psycopg
 from psycopg_pool import ConnectionPool
-from typing_extensions import Self, Unpack
 
 from ._changes import ChangeStream, RowEvent, row_batch
 from ._cluster import NODE_TIMEOUT, Cluster, parse
@@ -19,8 +18,6 @@ from ._runner import Runner
 from ._sagas import Sagas
 from ._statements import Statements
 from ._transaction import TIMEOUT, Attempt, Transaction, TransactionOptions, check_arguments, completed, parent_attempt, resolve
-
-T = TypeVar("T")
 
 
 def new_pool(cluster: Cluster, size: int, **overrides: Any) -> ConnectionPool[psycopg.Connection[Any]]:
@@ -65,7 +62,7 @@ class Client:
             self._follower_pool.open()
         return self._follower_pool.connection()
 
-    def transaction(self, function: Callable[[psycopg.Connection[Any]], T], /, **options: Unpack[TransactionOptions]) -> T:
+    def transaction[T](self, function: Callable[[psycopg.Connection[Any]], T], /, **options: Unpack[TransactionOptions]) -> T:
         """Runs the function in a transaction that commits at most once, and returns the result of the run that committed.
 
         The function runs again after a conflict or a lost connection. A nested call is a savepoint, and ignores its options.
@@ -88,7 +85,7 @@ class Client:
     def collection(self, name: str, *, parse_float: ParseFloat = ...) -> Collection[dict[str, Any]]: ...
 
     @overload
-    def collection(self, name: str, type: Callable[..., T], *, parse_float: ParseFloat = ...) -> Collection[T]: ...
+    def collection[T](self, name: str, type: Callable[..., T], *, parse_float: ParseFloat = ...) -> Collection[T]: ...
 
     def collection(
         self, name: str, type: Callable[..., Any] = dict, *, parse_float: ParseFloat = float_or_decimal
@@ -116,7 +113,7 @@ class Client:
         self.close()
 
 
-def run_on(connection: psycopg.Connection[Any], attempt: Attempt[T], function: Callable[[psycopg.Connection[Any]], T]) -> None:
+def run_on[T](connection: psycopg.Connection[Any], attempt: Attempt[T], function: Callable[[psycopg.Connection[Any]], T]) -> None:
     handle = Handle.of(connection, attempt)
     with attempt.using(handle):
         try:

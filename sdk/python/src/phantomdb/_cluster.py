@@ -6,7 +6,8 @@ import threading
 import time
 import weakref
 from collections.abc import Awaitable, Callable, Iterator, Mapping
-from typing import Any, TypeVar
+from functools import partial
+from typing import Any
 
 import psycopg
 from psycopg.conninfo import conninfo_to_dict
@@ -14,8 +15,6 @@ from psycopg.rows import tuple_row
 
 from ._nodes import Address, Nodes, seeds_of
 from ._watchdog import WATCHDOG, AnyConnection, abort
-
-C = TypeVar("C", bound=AnyConnection)
 
 NODE_TIMEOUT = 5.0
 DISCOVERY_INTERVAL = 30.0
@@ -51,7 +50,7 @@ class Cluster:
         self._discovery_wanted = threading.Event()
         self._closed = threading.Event()
 
-    def connect(self, open_connection: Callable[..., C], deadline: float = math.inf, **overrides: Any) -> C:
+    def connect[C: AnyConnection](self, open_connection: Callable[..., C], deadline: float = math.inf, **overrides: Any) -> C:
         """Tries each node once. The error lists them all, so that a wrong password does not hide behind a dead node."""
         errors: list[str] = []
         for node, params in self._attempts(deadline, overrides):
@@ -61,7 +60,7 @@ class Cluster:
                 errors.append(self._note_failure(node, error))
         raise psycopg.OperationalError("\n".join(errors))
 
-    async def connect_async(
+    async def connect_async[C: AnyConnection](
         self, open_connection: Callable[..., Awaitable[C]], deadline: float = math.inf, **overrides: Any
     ) -> C:
         """See `connect`."""
@@ -95,7 +94,7 @@ class Cluster:
         self.nodes.set_failed(node)
         return f"{node}: {error}"
 
-    def _register(self, connection: C, node: Address) -> C:
+    def _register[C: AnyConnection](self, connection: C, node: Address) -> C:
         with self._lock:
             self._connections[connection] = node
         self._start_threads()
@@ -103,15 +102,13 @@ class Cluster:
 
     def _start_threads(self) -> None:
         """Starts those that are missing: for a new node, or all of them in a forked process."""
-        wanted: dict[str, tuple[Callable[..., None], tuple[Address, ...]]]
-        wanted = {f"phantomdb-probe-{node}": (self._probe_forever, (node,)) for node in self.nodes.all()}
+        wanted = {f"phantomdb-probe-{node}": partial(self._probe_forever, node) for node in self.nodes.all()}
         if self._discovers:
-            wanted["phantomdb-discovery"] = (self._discover_forever, ())
+            wanted["phantomdb-discovery"] = partial(self._discover_forever)
         with self._lock:
             self._threads = {name: thread for name, thread in self._threads.items() if thread.is_alive()}
             for name in wanted.keys() - self._threads.keys():
-                target, args = wanted[name]
-                self._threads[name] = threading.Thread(target=target, args=args, name=name, daemon=True)
+                self._threads[name] = threading.Thread(target=wanted[name], name=name, daemon=True)
                 self._threads[name].start()
 
     def _connections_to(self, node: Address) -> list[AnyConnection]:

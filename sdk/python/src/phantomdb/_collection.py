@@ -1,9 +1,7 @@
 """Collections of documents. `_statements` has their SQL, and `_runner` decides in which transaction it runs."""
 
 from collections.abc import Iterable, Sequence
-from typing import Any, Generic, TypeVar
-
-from typing_extensions import Unpack
+from typing import Any, Unpack
 
 from ._bulk import BulkResult, Write
 from ._changes import AsyncChangeStream, ChangeStream, DocumentEvent, document_batch
@@ -12,15 +10,14 @@ from ._operators import Filter, Key, Stage, Update, Where
 from ._runner import AsyncRunner, Runner
 from ._statements import Change, Document, FindOptions, Page, Statements
 
-T = TypeVar("T")
 ALL = Filter()
 
 
-def first(items: list[T]) -> T | None:
+def first[T](items: list[T]) -> T | None:
     return items[0] if items else None
 
 
-class Collection(Generic[T]):
+class Collection[T]:
     """`Client.collection`. A call joins the transaction that it is made in. Outside one, a write is applied exactly once."""
 
     def __init__(self, statements: Statements[T], runner: Runner) -> None:
@@ -116,7 +113,7 @@ class Collection(Generic[T]):
         return self._runner.run(self._statements.aggregate(pipeline))
 
 
-class AsyncCollection(Generic[T]):
+class AsyncCollection[T]:
     """`AsyncClient.collection`. It mirrors `Collection`."""
 
     def __init__(self, statements: Statements[T], runner: AsyncRunner) -> None:

@@ -5,11 +5,10 @@ request through `wait`, with the connection's lock held. So no statement of the 
 """
 
 import contextlib
-from typing import Any, NoReturn
+from typing import Any, NoReturn, Self
 
 import psycopg
 from psycopg.pq import TransactionStatus
-from typing_extensions import Self
 
 from ._transaction import UNGUARD, Attempt
 from ._watchdog import AnyConnection

@@ -5,7 +5,7 @@ import dataclasses
 import json
 import re
 from collections.abc import Callable, Mapping
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from decimal import Decimal
 from typing import Any
 from uuid import UUID
@@ -39,7 +39,7 @@ def _spell(value: object) -> object:
     if isinstance(value, datetime):
         if value.utcoffset() is None:
             raise ValueError("a datetime needs a time zone")
-        return {"$date": value.astimezone(timezone.utc).isoformat(timespec="microseconds").replace("+00:00", "Z")}
+        return {"$date": value.astimezone(UTC).isoformat(timespec="microseconds").replace("+00:00", "Z")}
     if isinstance(value, (bytes, bytearray)):
         return {"$bytes": value.hex()}
     return {"$uuid": str(value)} if isinstance(value, UUID) else value

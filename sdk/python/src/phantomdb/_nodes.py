@@ -24,7 +24,7 @@ class Address(NamedTuple):
     port: int
 
     @classmethod
-    def parse(cls, text: str) -> "Address":
+    def parse(cls, text: str) -> Address:
         """Reads `host:port` or `[host]:port`."""
         host, _, port = text.rpartition(":")
         return cls(host.strip("[]"), int(port))

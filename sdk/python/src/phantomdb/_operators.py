@@ -3,9 +3,7 @@
 import re
 from collections.abc import Iterable, Mapping
 from decimal import Decimal
-from typing import Any, NamedTuple, NoReturn, TypeVar
-
-T = TypeVar("T")
+from typing import Any, NamedTuple, NoReturn
 
 _OPERATOR = re.compile(
     r"\$(eq|ne|gte?|lte?|n?in|and|n?or|not|exists|type|regex|options|mod|all|size|elemMatch"
@@ -20,25 +18,25 @@ class Filter:
     _syntax: Mapping[str, Any] = {}
 
     @staticmethod
-    def trusted(syntax: Mapping[str, Any]) -> "Filter":
+    def trusted(syntax: Mapping[str, Any]) -> Filter:
         """Takes MongoDB's syntax unchecked. No part of it may come from a user."""
         result = Filter()
         result._syntax = syntax
         return result
 
-    def __and__(self, other: "Where") -> "Filter":
+    def __and__(self, other: Where) -> Filter:
         return self._join("$and", other)
 
-    def __or__(self, other: "Where") -> "Filter":
+    def __or__(self, other: Where) -> Filter:
         return self._join("$or", other)
 
-    def __invert__(self) -> "Filter":
+    def __invert__(self) -> Filter:
         return Filter.trusted({"$nor": [self._syntax]})
 
     def __bool__(self) -> NoReturn:
         raise TypeError("combine filters with &, | and ~, not with and, or and not")
 
-    def _join(self, operator: str, other: "Where") -> "Filter":
+    def _join(self, operator: str, other: Where) -> Filter:
         """A chain stays flat, because the server limits the depth."""
         operands = self._syntax[operator] if self._syntax.keys() == {operator} else [self._syntax]
         return Filter.trusted({operator: [*operands, filter_syntax(other)]})
@@ -66,13 +64,13 @@ class Update:
     _syntax: Mapping[str, Mapping[str, object]] = {}
 
     @staticmethod
-    def trusted(syntax: Mapping[str, Mapping[str, object]]) -> "Update":
+    def trusted(syntax: Mapping[str, Mapping[str, object]]) -> Update:
         """Takes MongoDB's syntax unchecked. No part of it may come from a user."""
         result = Update()
         result._syntax = syntax
         return result
 
-    def __and__(self, other: "Update") -> "Update":
+    def __and__(self, other: Update) -> Update:
         merged = dict(self._syntax)
         for operator, operands in update_syntax(other).items():
             if repeated := merged.get(operator, {}).keys() & operands.keys():
@@ -138,7 +136,7 @@ def checked(path: str) -> str:
     return path
 
 
-def listed(values: Iterable[T]) -> list[T]:
+def listed[T](values: Iterable[T]) -> list[T]:
     """A string would pass as its characters, and a mapping as its keys."""
     if isinstance(values, (str, bytes, Mapping)):
         raise TypeError(f"expected a list, not a {type(values).__name__}")

@@ -4,7 +4,7 @@ A read first tries without a transaction, which saves two round trips.
 """
 
 from collections.abc import Awaitable, Callable
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 import psycopg
 from psycopg.rows import tuple_row
@@ -13,8 +13,6 @@ from psycopg_pool import AsyncConnectionPool, ConnectionPool
 from ._cluster import Cluster
 from ._statements import Statement
 from ._transaction import CONFLICTS, LOSSES, enclosing_connection
-
-R = TypeVar("R")
 
 
 def is_transient(error: psycopg.Error, connection: psycopg.BaseConnection[Any]) -> bool:
@@ -31,12 +29,12 @@ class Runner:
     def __init__(self, cluster: Cluster, pool: ConnectionPool[psycopg.Connection[Any]], transaction: Callable[..., Any]) -> None:
         self._cluster, self._pool, self._transaction = cluster, pool, transaction
 
-    def run_alone(self, statement: Statement[R]) -> R:
+    def run_alone[R](self, statement: Statement[R]) -> R:
         check_outside_transaction(self._cluster)
         return self.run(statement)
 
-    def run(self, statement: Statement[R]) -> R:
-        def execute(connection: "psycopg.Connection[Any]") -> R:
+    def run[R](self, statement: Statement[R]) -> R:
+        def execute(connection: psycopg.Connection[Any]) -> R:
             cursor = psycopg.RawCursor(connection, row_factory=tuple_row).execute(statement.text.encode(), statement.params)
             return statement.convert([] if cursor.rownumber is None else cursor.fetchall(), cursor.rowcount)
 
@@ -63,12 +61,12 @@ class AsyncRunner:
     ) -> None:
         self._cluster, self._pool, self._transaction = cluster, pool, transaction
 
-    async def run_alone(self, statement: Statement[R]) -> R:
+    async def run_alone[R](self, statement: Statement[R]) -> R:
         check_outside_transaction(self._cluster)
         return await self.run(statement)
 
-    async def run(self, statement: Statement[R]) -> R:
-        async def execute(connection: "psycopg.AsyncConnection[Any]") -> R:
+    async def run[R](self, statement: Statement[R]) -> R:
+        async def execute(connection: psycopg.AsyncConnection[Any]) -> R:
             cursor = psycopg.AsyncRawCursor(connection, row_factory=tuple_row)
             await cursor.execute(statement.text.encode(), statement.params)
             return statement.convert([] if cursor.rownumber is None else await cursor.fetchall(), cursor.rowcount)

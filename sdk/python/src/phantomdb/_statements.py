@@ -3,7 +3,7 @@
 import dataclasses
 import json
 from collections.abc import Callable, Iterable, Sequence
-from typing import Any, Generic, TypedDict, TypeVar
+from typing import Any, TypedDict
 
 from ._bulk import BulkResult, DeleteMany, DeleteOne, InsertOne, ReplaceOne, UpdateMany, UpdateOne, Write
 from ._errors import VersionConflict
@@ -25,8 +25,6 @@ from ._operators import (
     update_syntax,
 )
 
-T = TypeVar("T")
-R = TypeVar("R")
 Rows = list[tuple[Any, ...]]
 
 FOR_OLDER_SERVERS = " - CASE WHEN to_regproc('doc_double') IS NULL THEN '$asDouble' ELSE '' END"
@@ -34,7 +32,7 @@ FOR_OLDER_SERVERS = " - CASE WHEN to_regproc('doc_double') IS NULL THEN '$asDoub
 
 
 @dataclasses.dataclass(slots=True)
-class Document(Generic[T]):
+class Document[T]:
     """A stored document."""
 
     id: Any
@@ -45,14 +43,14 @@ class Document(Generic[T]):
 
 
 @dataclasses.dataclass(slots=True)
-class Page(Generic[T]):
+class Page[T]:
     documents: list[Document[T]]
     next: str | None
     """The `after` of the next page, or None on the last."""
 
 
 @dataclasses.dataclass(slots=True)
-class Change(Generic[T]):
+class Change[T]:
     before: T | None
     """None if the document was inserted."""
     after: Document[T]
@@ -69,7 +67,7 @@ class FindOptions(TypedDict, total=False):
 
 
 @dataclasses.dataclass(slots=True)
-class Statement(Generic[R]):
+class Statement[R]:
     text: str
     params: Sequence[object]
     convert: Callable[[Rows, int], R]
@@ -90,7 +88,7 @@ def encode_document(document: object) -> str:
     return encode(document_syntax(document))
 
 
-class Statements(Generic[T]):
+class Statements[T]:
     def __init__(self, name: str, factory: Callable[..., T], parse_float: ParseFloat) -> None:
         if not name or "\0" in name:
             raise ValueError("a collection's name must not be empty or contain NUL")

@@ -16,7 +16,7 @@ import time
 import uuid
 from collections.abc import Awaitable, Callable, Iterator
 from contextvars import ContextVar
-from typing import Any, Generic, Literal, TypedDict, TypeVar, get_args
+from typing import Any, Literal, TypedDict, get_args
 
 import psycopg
 from psycopg.pq import TransactionStatus
@@ -27,7 +27,6 @@ from ._cluster import Cluster
 from ._errors import DeadlineExceeded, OutcomeUnknown, TransactionAborted, TransactionEnded
 from ._watchdog import WATCHDOG, AnyConnection
 
-T = TypeVar("T")
 Isolation = Literal["read committed", "repeatable read", "serializable"]
 
 TIMEOUT = 30.0
@@ -82,7 +81,7 @@ class Phase(enum.Enum):
 class Scope:
     """An attempt, or a savepoint in it. A task that inherits the scope can outlive it."""
 
-    attempt: "Attempt[Any]"
+    attempt: Attempt[Any]
     is_rolled_back: bool = False
 
 
@@ -90,7 +89,7 @@ class Scope:
 _scopes: ContextVar[tuple[Scope, ...]] = ContextVar("phantomdb_scopes", default=())
 
 
-def enclosing(cluster: Cluster) -> "Attempt[Any] | None":
+def enclosing(cluster: Cluster) -> Attempt[Any] | None:
     """The attempt that the caller was started in, even if it has ended."""
     for scope in reversed(_scopes.get()):
         if scope.attempt.cluster is cluster:
@@ -106,7 +105,7 @@ def enclosing_connection(cluster: Cluster) -> AnyConnection | None:
     return attempt.connection
 
 
-def parent_attempt(cluster: Cluster) -> "Attempt[Any] | None":
+def parent_attempt(cluster: Cluster) -> Attempt[Any] | None:
     """The attempt that a call of `transaction` is nested in. Only one attempt commits, so its tasks may begin new ones."""
     attempt = enclosing(cluster)
     if attempt is None or attempt.phase is Phase.COMMITTED:
@@ -120,9 +119,7 @@ def driver_errors(error: BaseException | None) -> Iterator[psycopg.Error]:
     if isinstance(error, psycopg.Error):
         yield error
     elif error is not None and not isinstance(error, OutcomeUnknown):
-        # Python 3.10 has exception groups only as a backport.
-        is_group = any(base.__name__ == "BaseExceptionGroup" for base in type(error).__mro__)
-        for inner in getattr(error, "exceptions", ()) if is_group else [error.__cause__]:
+        for inner in error.exceptions if isinstance(error, BaseExceptionGroup) else [error.__cause__]:
             yield from driver_errors(inner)
 
 
@@ -137,7 +134,7 @@ def check_arguments(function: Callable[..., object], options: TransactionOptions
         raise TypeError("on_retry must not be an async function")
 
 
-def completed(result: T) -> T:
+def completed[T](result: T) -> T:
     """Passes on a function's result, unless it is work that has yet to run."""
     if inspect.iscoroutine(result):
         result.close()
@@ -145,7 +142,7 @@ def completed(result: T) -> T:
     return result
 
 
-class Attempt(Generic[T]):
+class Attempt[T]:
     """One run of a transaction's function. Its owner calls `using`, runs `setup`, the function and `prepare`, and commits."""
 
     result: T
@@ -275,7 +272,7 @@ class Transaction:
         self._backoff = Backoff(time.monotonic() + options.get("timeout", TIMEOUT))
         self._failures = 0
 
-    def run(self, run_attempt: Callable[[Attempt[T]], None]) -> T:
+    def run[T](self, run_attempt: Callable[[Attempt[T]], None]) -> T:
         while True:
             attempt = Attempt[T](self._cluster, self._options, self._backoff.deadline)
             try:
@@ -287,7 +284,7 @@ class Transaction:
                     return attempt.result
                 time.sleep(self._delay_after(attempt, error))
 
-    async def run_async(self, run_attempt: Callable[[Attempt[T]], Awaitable[None]]) -> T:
+    async def run_async[T](self, run_attempt: Callable[[Attempt[T]], Awaitable[None]]) -> T:
         while True:
             attempt = Attempt[T](self._cluster, self._options, self._backoff.deadline)
             try:
@@ -299,7 +296,7 @@ class Transaction:
                     return attempt.result
                 await asyncio.sleep(self._delay_after(attempt, error))
 
-    def _delay_after(self, attempt: Attempt[T], error: Exception) -> float:
+    def _delay_after[T](self, attempt: Attempt[T], error: Exception) -> float:
         """Raises unless the attempt is to be retried. An ORM's hook can fail after the commit."""
         if attempt.phase is Phase.COMMITTED:
             raise error

@@ -4,12 +4,11 @@ import contextlib
 import weakref
 from collections.abc import Callable
 from contextvars import ContextVar
-from typing import Any, TypeVar
+from typing import Any, Unpack
 
 import psycopg
 import sqlalchemy
 from sqlalchemy.orm import InstanceState, Session
-from typing_extensions import Unpack
 
 from ._client import Client
 from ._cluster import Cluster
@@ -28,8 +27,6 @@ from ._transaction import (
 )
 
 __all__ = ["create_engine", "transaction"]
-
-T = TypeVar("T")
 
 # By dialect, which the copies from `Engine.execution_options` share.
 _clusters: weakref.WeakKeyDictionary[sqlalchemy.Dialect, Cluster] = weakref.WeakKeyDictionary()
@@ -96,7 +93,7 @@ def create_engine(client: Client, **options: Any) -> sqlalchemy.Engine:
     return engine
 
 
-def transaction(engine: sqlalchemy.Engine, function: Callable[[Session], T], /, **options: Unpack[TransactionOptions]) -> T:
+def transaction[T](engine: sqlalchemy.Engine, function: Callable[[Session], T], /, **options: Unpack[TransactionOptions]) -> T:
     """As `Client.transaction`, with a new session for each attempt. The commit does not expire the session's objects."""
     cluster = _clusters.get(engine.dialect)
     if cluster is None:
@@ -121,7 +118,7 @@ def transaction(engine: sqlalchemy.Engine, function: Callable[[Session], T], /, 
     return Transaction(cluster, options).run(run)
 
 
-def _run_in(session: Session, attempt: Attempt[T], function: Callable[[Session], T]) -> None:
+def _run_in[T](session: Session, attempt: Attempt[T], function: Callable[[Session], T]) -> None:
     connection = session.connection()
     driver = connection.connection.driver_connection
     assert isinstance(driver, _Connection)
@@ -149,7 +146,7 @@ def _run_in(session: Session, attempt: Attempt[T], function: Callable[[Session],
             connection.invalidate()
 
 
-def _commit(session: Session, attempt: Attempt[T]) -> None:
+def _commit[T](session: Session, attempt: Attempt[T]) -> None:
     if session.is_active and not attempt.has_rolled_back:
         session.commit()
     # A session that the function has closed or invalidated has nothing to commit.

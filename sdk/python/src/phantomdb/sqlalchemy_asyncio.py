@@ -4,12 +4,11 @@ import contextlib
 import functools
 from collections.abc import Awaitable, Callable
 from contextvars import ContextVar
-from typing import Any, TypeVar
+from typing import Any, Unpack
 
 import psycopg
 import sqlalchemy
 from sqlalchemy.ext.asyncio import AsyncEngine, AsyncSession, create_async_engine
-from typing_extensions import Unpack
 
 from ._async_client import AsyncClient
 from ._handle import AsyncHandle, refuse, roll_back_async
@@ -27,8 +26,7 @@ from .sqlalchemy import _clusters, _commit, _Session
 
 __all__ = ["create_engine", "transaction"]
 
-T = TypeVar("T")
-Function = Callable[[AsyncSession], Awaitable[T]]
+type Function[T] = Callable[[AsyncSession], Awaitable[T]]
 
 _sessions: ContextVar[tuple[tuple[Attempt[Any], AsyncSession], ...]] = ContextVar("phantomdb_async_sessions", default=())
 
@@ -80,7 +78,7 @@ def create_engine(client: AsyncClient, **options: Any) -> AsyncEngine:
     return engine
 
 
-async def transaction(engine: AsyncEngine, function: Function[T], /, **options: Unpack[TransactionOptions]) -> T:
+async def transaction[T](engine: AsyncEngine, function: Function[T], /, **options: Unpack[TransactionOptions]) -> T:
     """As `AsyncClient.transaction`, with a new session for each attempt. The commit does not expire the session's objects."""
     cluster = _clusters.get(engine.dialect)
     if cluster is None or not isinstance(engine, AsyncEngine):
@@ -106,7 +104,7 @@ async def transaction(engine: AsyncEngine, function: Function[T], /, **options: 
     return await Transaction(cluster, options).run_async(run)
 
 
-async def _run_in(session: AsyncSession, attempt: Attempt[T], function: Function[T]) -> None:
+async def _run_in[T](session: AsyncSession, attempt: Attempt[T], function: Function[T]) -> None:
     connection = await session.connection()
     driver = (await connection.get_raw_connection()).driver_connection
     assert isinstance(driver, _Connection)

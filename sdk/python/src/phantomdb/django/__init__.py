@@ -1,12 +1,11 @@
 """A Django database engine that spreads connections over the nodes, and a retrying form of `atomic`."""
 
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any, Unpack
 
 from django.core.exceptions import ImproperlyConfigured
 from django.db import DEFAULT_DB_ALIAS, connections
 from django.db.transaction import atomic
-from typing_extensions import Unpack
 
 from .._errors import TransactionAborted
 from .._handle import unguard
@@ -16,10 +15,8 @@ from .base import DatabaseWrapper
 
 __all__ = ["transaction"]
 
-T = TypeVar("T")
 
-
-def transaction(function: Callable[[], T], /, *, using: str = DEFAULT_DB_ALIAS, **options: Unpack[TransactionOptions]) -> T:
+def transaction[T](function: Callable[[], T], /, *, using: str = DEFAULT_DB_ALIAS, **options: Unpack[TransactionOptions]) -> T:
     """As `Client.transaction`. Inside an `atomic` block it is a savepoint. `on_commit` hooks run once, after the commit."""
     check_arguments(function, options)
     database = connections[using]
@@ -50,7 +47,7 @@ def transaction(function: Callable[[], T], /, *, using: str = DEFAULT_DB_ALIAS, 
     return result
 
 
-def _run_in(database: DatabaseWrapper, attempt: Attempt[T], function: Callable[[], T]) -> None:
+def _run_in[T](database: DatabaseWrapper, attempt: Attempt[T], function: Callable[[], T]) -> None:
     driver = database.connection
     try:
         with database.cursor() as cursor:
