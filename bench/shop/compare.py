@@ -28,7 +28,7 @@ class Statement:
     sql: str
 
     @staticmethod
-    def parse(paragraph: str) -> "Statement":
+    def parse(paragraph: str) -> Statement:
         """The first line is `-- NAME VALUES`, with the values as a JSON array. The server infers their types."""
         header, sql = paragraph.split("\n", 1)
         _, name, values = header.split(" ", 2)

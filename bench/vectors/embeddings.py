@@ -2,7 +2,7 @@
 import sys
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any, TypeAlias
+from typing import Any
 
 import numpy as np
 import onnxruntime
@@ -10,7 +10,7 @@ from huggingface_hub import hf_hub_download
 from tokenizers import Tokenizer
 
 # A NumPy array with one vector in each row.
-Vectors: TypeAlias = Any
+type Vectors = Any
 
 WORDNET = Path("/usr/share/wordnet")
 MODEL = "Xenova/all-MiniLM-L6-v2"
@@ -28,9 +28,8 @@ def definitions() -> list[str]:
 
 def wordnet(count: int) -> Vectors:
     """The shortest definitions of WordNet, embedded in 384 dimensions by the quantized MiniLM."""
-    tokenizer = Tokenizer.from_file(hf_hub_download(MODEL, "tokenizer.json"))
-    tokenizer.no_padding()
-    texts = sorted((tokenizer.encode(text).ids for text in definitions()), key=len)[:count]
+    tokenizer = Tokenizer.from_file(hf_hub_download(MODEL, "tokenizer.json")).compile()
+    texts = sorted((tokenizer.encode(text, padding=None).ids for text in definitions()), key=len)[:count]
     if len(texts) < count:
         sys.exit(f"WordNet has only {len(texts)} definitions")
     options = onnxruntime.SessionOptions()
