@@ -3,8 +3,7 @@
 set -eu
 cd "$(dirname "$0")/.."
 venv=${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb/lint
-"$venv/bin/pip" --version >/dev/null 2>&1 || python3 -m venv --clear "$venv"
-"$venv/bin/pip" install -q --disable-pip-version-check -r scripts/requirements.txt
+scripts/venv.sh "$venv" scripts/requirements.txt >/dev/null
 
 "$venv/bin/ruff" check -q --no-cache .
 # The benchmarks install their peers, DuckDB and DataFusion, only when they run.

@@ -96,7 +96,7 @@ class Container:
 class Node:
     """The process of a container. Its directories outlive a restart."""
 
-    def __init__(self, network: "Network", container: Container) -> None:
+    def __init__(self, network: Network, container: Container) -> None:
         self.network = network
         self.container = container
         self.name = container.host.split(".")[0]

@@ -12,5 +12,4 @@ fetch() {
 
 PATH=$PATH:$cache/helm/bin
 command -v helm >/dev/null 2>&1 || fetch helm kubernetes-helm
-"$cache/venv/bin/pip" --version >/dev/null 2>&1 || python3 -m venv --clear "$cache/venv"
-"$cache/venv/bin/pip" install -q --disable-pip-version-check -r "$here/requirements.txt"
+"$here/../../scripts/venv.sh" "$cache/venv" "$here/requirements.txt" >/dev/null

@@ -11,24 +11,23 @@ all="$all django sqlalchemy sequelize gorm hibernate diesel prisma tools"
 export PYTHONDONTWRITEBYTECODE=1
 
 python_ready() {
-    "$cache/venv/bin/pip" --version >/dev/null 2>&1 || python3 -m venv --clear "$cache/venv" || return 1
-    "$cache/venv/bin/pip" install -q --disable-pip-version-check -r "$here/python/requirements.txt"
+    "$here/../../scripts/venv.sh" "$cache/venv" "$here/python/requirements.txt" >/dev/null
 }
-# Copies the directory $1 and installs its packages there. No scripts: Prisma's would fetch engines that are not used.
+# Copies the directory $1 and installs its packages there. None needs its install scripts.
 node_ready() {
     cp -R "$here/$1" "$cache/" &&
         (cd "$cache/$1" && npm install --loglevel=error --include=dev --ignore-scripts --no-audit --no-fund)
 }
+# Fetches pgjdbc and Hibernate, again whenever their versions change.
 java_ready() {
-    [ -f "$cache/pgjdbc.jar" ] && return 0
-    mvn -q -B dependency:copy -Dartifact=org.postgresql:postgresql:42.7.7 -DoutputDirectory="$cache/java" &&
-        cp "$cache"/java/postgresql-*.jar "$cache/pgjdbc.jar"
+    cmp -s "$here/java/hibernate.pom.xml" "$cache/hibernate/pom.xml" && return 0
+    rm -rf "$cache/hibernate"
+    mvn -q -B -f "$here/java/hibernate.pom.xml" validate dependency:copy-dependencies -DoutputDirectory="$cache/hibernate" &&
+        cp "$cache"/hibernate/postgresql-*.jar "$cache/pgjdbc.jar" &&
+        cp "$here/java/hibernate.pom.xml" "$cache/hibernate/pom.xml"
 }
-
 hibernate_ready() {
-    [ -d "$cache/hibernate" ] || mvn -q -B -f "$here/java/hibernate.pom.xml" dependency:copy-dependencies \
-        -DoutputDirectory="$cache/hibernate" || return 1
-    javac -cp "$cache/hibernate/*" -d "$cache/hibernate/classes" "$here/java/Hibernate.java"
+    java_ready && javac --release 25 -cp "$cache/hibernate/*" -d "$cache/hibernate/classes" "$here/java/Hibernate.java"
 }
 # Runs an application in a database of its own: it looks whether its migrations leave anything behind.
 apart() {

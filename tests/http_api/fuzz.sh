@@ -2,8 +2,7 @@
 # `make api-fuzz`: schemathesis against the HTTP API of the server that with-server has started. Arguments go to schemathesis.
 set -eu
 venv=${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb/schemathesis
-"$venv/bin/pip" --version >/dev/null 2>&1 || python3 -m venv --clear "$venv"
-"$venv/bin/pip" install -q --disable-pip-version-check 'schemathesis>=4.32,<4.33'
+"$(dirname "$0")/../../scripts/venv.sh" "$venv" "$(dirname "$0")/requirements.txt" >/dev/null
 
 api=http://127.0.0.1:$PHANTOMDB_HTTP_PORT/api/v1
 description=$(realpath "$(dirname "$0")/../../server/src/http/api/openapi.json")

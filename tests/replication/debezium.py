@@ -41,7 +41,8 @@ def install() -> None:
     pom, installed = SOURCES / "pom.xml", JARS / "pom.xml"
     if not installed.exists() or installed.read_bytes() != pom.read_bytes():
         shutil.rmtree(JARS, ignore_errors=True)
-        subprocess.run(["mvn", "-q", "-B", "-f", pom, "dependency:copy-dependencies", f"-DoutputDirectory={JARS}"], check=True)
+        goals = ["validate", "dependency:copy-dependencies"]
+        subprocess.run(["mvn", "-q", "-B", "-f", pom, *goals, f"-DoutputDirectory={JARS}"], check=True)
         shutil.copy(pom, installed)
 
 
@@ -55,7 +56,7 @@ class Debezium(contextlib.ExitStack):
         self._directory = Path(self.enter_context(tempfile.TemporaryDirectory()))
         self._tables: dict[str, dict[str, Any]] = collections.defaultdict(dict)
         own = {"database.port": database.ports[0], "database.dbname": database.name, "publication.name": publication}
-        self._command = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx512m", "-Dfile.encoding=UTF-8"]
+        self._command = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx512m", "-Dstdout.encoding=UTF-8"]
         self._command += ["-cp", f"{JARS}/*", str(SOURCES / "Consumer.java")]
         self._command += [f"{name}={value}" for name, value in (PROPERTIES | own).items()]
         self.operations: collections.Counter[str] = collections.Counter()

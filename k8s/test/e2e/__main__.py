@@ -15,7 +15,6 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
-from typing import TypeVar
 
 import chart
 import yaml
@@ -29,8 +28,6 @@ from e2e.phantom_cluster import Operator, PhantomCluster
 from e2e.release import Release
 from e2e.runtime import Image
 
-Kind = TypeVar("Kind", bound=Installation)
-
 
 def abort(error: threading.ExceptHookArgs) -> None:
     """Without one of the kubelet's threads, the scenario would only time out."""
@@ -38,7 +35,7 @@ def abort(error: threading.ExceptHookArgs) -> None:
     os._exit(1)
 
 
-def run_scenario(scenario: Callable[[Kind], None], create: Callable[[str], Kind]) -> None:
+def run_scenario[Kind: Installation](scenario: Callable[[Kind], None], create: Callable[[str], Kind]) -> None:
     installation = create(scenario.__name__.replace("_", "-"))
     try:
         scenario(installation)

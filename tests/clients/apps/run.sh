@@ -16,10 +16,7 @@ trap 'exit 130' INT TERM
 
 # An installation is repeated only when its list of packages has changed.
 python_ready() {
-    cmp -s "$here/python/requirements.txt" "$cache/venv/installed" && return 0
-    "$cache/venv/bin/pip" --version >/dev/null 2>&1 || python3 -m venv --clear "$cache/venv" || return 1
-    "$cache/venv/bin/pip" install -q --no-compile --disable-pip-version-check -r "$here/python/requirements.txt" &&
-        cp "$here/python/requirements.txt" "$cache/venv/installed"
+    PIP_COMPILE=0 "$here/../../../scripts/venv.sh" "$cache/venv" "$here/python/requirements.txt" >/dev/null
 }
 node_ready() {
     cp -R "$here/node" "$cache/" || return 1

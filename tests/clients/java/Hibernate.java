@@ -1,5 +1,6 @@
 // Hibernate: tables made, checked and changed from entities, and what it does with their rows.
 import jakarta.persistence.CascadeType;
+import jakarta.persistence.CheckConstraint;
 import jakarta.persistence.Column;
 import jakarta.persistence.Entity;
 import jakarta.persistence.EnumType;
@@ -22,7 +23,6 @@ import java.util.Objects;
 import java.util.logging.Level;
 import java.util.logging.Logger;
 import org.hibernate.SessionFactory;
-import org.hibernate.annotations.Check;
 import org.hibernate.annotations.ColumnDefault;
 import org.hibernate.annotations.CreationTimestamp;
 import org.hibernate.annotations.JdbcTypeCode;
@@ -58,8 +58,7 @@ public class Hibernate {
 
     /** What one customer has ordered at once. */
     @Entity(name = "Order")
-    @Table(name = "orders")
-    @Check(name = "total_is_positive", constraints = "total >= 0")
+    @Table(name = "orders", check = @CheckConstraint(name = "total_is_positive", constraint = "total >= 0"))
     static class Order {
         @Id @GeneratedValue(strategy = GenerationType.IDENTITY) Long id;
         @ManyToOne(optional = false) @OnDelete(action = OnDeleteAction.CASCADE) Customer customer;

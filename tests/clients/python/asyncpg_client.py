@@ -47,7 +47,7 @@ async def main():
     try:
         await conn.fetch("select pg_sleep(20)", timeout=0.3)  # cancels
         raise AssertionError("not cancelled")
-    except asyncio.TimeoutError:
+    except TimeoutError:
         pass
     same(await conn.fetchval("select 1"), 1, "after the cancel")
     await conn.execute("drop table drv_asyncpg")

@@ -3,7 +3,6 @@ import datetime as dt
 import decimal
 import uuid
 
-UTC = dt.timezone.utc
 VALUES = [
     ("int2", 7),
     ("int4", -2147483648),
@@ -15,7 +14,7 @@ VALUES = [
     ("bytea", b"\x00\xff\\x"),
     ("date", dt.date(2024, 2, 29)),
     ("timestamp", dt.datetime(2024, 2, 29, 1, 2, 3, 456789)),
-    ("timestamptz", dt.datetime(2024, 2, 29, 1, 2, 3, 456789, UTC)),
+    ("timestamptz", dt.datetime(2024, 2, 29, 1, 2, 3, 456789, dt.UTC)),
     ("interval", dt.timedelta(days=3, seconds=4, microseconds=5)),
     ("uuid", uuid.UUID("a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11")),
     ("int4[]", [1, None, 3]),

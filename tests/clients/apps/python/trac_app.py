@@ -1,13 +1,14 @@
 """Trac: a wiki and ticket system."""
 
-from support import equal, run, url
+from support import equal, url
+from trac_admin import trac_admin  # It must precede the imports of Trac.
 from trac.env import Environment
 from trac.ticket.model import Ticket
 from trac.ticket.query import Query
 from trac.wiki.model import WikiPage
 
-run("trac-admin", "project", "initenv", "Project", url("postgres") + "?schema=trac")
-run("trac-admin", "project", "upgrade")
+trac_admin("project", "initenv", "Project", url("postgres") + "?schema=trac")
+trac_admin("project", "upgrade")
 env = Environment("project")
 
 for summary in ("Printer jams", "Slow login"):
@@ -18,7 +19,7 @@ ticket["status"] = "closed"
 ticket.save_changes("bob", "Fixed.")
 equal(sorted(change[2] for change in Ticket(env, 2).get_changelog()), ["comment", "status"])
 
-run("trac-admin", "project", "milestone", "rename", "milestone1", "spring")
+trac_admin("project", "milestone", "rename", "milestone1", "spring")
 query = Query.from_string(env, "status!=closed&summary~=printer&milestone=spring&order=priority")
 equal([row["id"] for row in query.execute()], [1])
 
@@ -28,4 +29,4 @@ page.save("ann", "Shorter.")
 equal([version for version, *_ in WikiPage(env, "WikiStart").get_history()], [2, 1])
 
 # A hot copy locks the tables and runs pg_dump.
-run("trac-admin", "project", "hotcopy", "copy")
+trac_admin("project", "hotcopy", "copy")
