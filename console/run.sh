@@ -15,11 +15,11 @@ if [ $# -gt 1 ]; then
 fi
 shift
 cd "$(dirname "$0")"
-PATH=$PWD/node_modules/.bin:${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb/node/bin:$PATH
+PATH=$PWD/node_modules/.bin:$PATH
 
 if ! cmp -s package-lock.json node_modules/.installed; then
     node -e 'process.exit(parseInt(process.versions.node) < 26 ? 1 : 0)' 2>/dev/null ||
-        { echo "console: Node.js 26 or newer is needed; with micromamba, scripts/setup.sh console installs it" >&2; exit 1; }
+        { echo "console: Node.js 26 or newer is needed" >&2; exit 1; }
     npm ci --loglevel=error --prefer-offline
     cp package-lock.json node_modules/.installed
 fi

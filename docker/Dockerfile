@@ -1,6 +1,6 @@
 # A node, alone or of a cluster. Build from the root of the repository:
 #   docker build -f docker/Dockerfile -t phantomdb .
-FROM rust:1.95-bookworm AS build
+FROM rust:1.100-bookworm AS build
 COPY scripts/setup.sh /setup.sh
 RUN /setup.sh rsync pgo package
 ARG PHANTOMDB_BUILD_COMMIT

@@ -18,19 +18,20 @@ have_libclang() {
 }
 
 command -v cargo >/dev/null 2>&1 || {
-    echo "setup: cargo is missing; install Rust 1.95 or newer (https://rustup.rs) and run make again" >&2
+    echo "setup: cargo is missing; install Rust 1.100 or newer (https://rustup.rs) and run make again" >&2
     exit 1
 }
 rust=$(rustc --version | cut -d' ' -f2)
-case "$(printf '%s\n1.95.0\n' "$rust" | sort -V | head -n 1)" in
-    1.95.0) ;;
-    *) echo "setup: rustc $rust is too old, 1.95.0 or newer is needed (rustup update stable)" >&2; exit 1 ;;
+case "$(printf '%s\n1.100.0\n' "$rust" | sort -V | head -n 1)" in
+    1.100.0) ;;
+    *) echo "setup: rustc $rust is too old, 1.100.0 or newer is needed (rustup update stable)" >&2; exit 1 ;;
 esac
 
 have_libclang || missing="$missing libclang-dev"           # RocksDB's bindings are generated from its header
 command -v c++ >/dev/null 2>&1 || missing="$missing g++"    # RocksDB itself
 command -v psql >/dev/null 2>&1 || missing="$missing postgresql-client"
 if wants lint || wants clients || wants deploy || wants backups; then
+    python3 -c 'import sys; sys.exit(sys.version_info < (3, 15))' || { echo "setup: Python 3.15 or newer is needed" >&2; exit 1; }
     python3 -c 'import ensurepip' 2>/dev/null || missing="$missing python3-venv"
 fi
 if wants rsync; then
@@ -43,8 +44,7 @@ if wants pgbouncer; then
     [ -x /usr/sbin/pgbouncer ] || missing="$missing pgbouncer"
 fi
 if wants replication; then
-    command -v javac >/dev/null 2>&1 || missing="$missing default-jdk-headless"
-    command -v mvn >/dev/null 2>&1 || missing="$missing maven"
+    command -v mvn >/dev/null 2>&1 || { echo "setup: Debezium's test needs Java 25 and Maven 3.10" >&2; exit 1; }
     command -v pgcopydb >/dev/null 2>&1 || missing="$missing pgcopydb"
     [ -e /usr/lib/postgresql/15/lib/wal2json.so ] || missing="$missing postgresql-15-wal2json"
 fi
@@ -52,9 +52,8 @@ if wants guard; then
     command -v vgdb >/dev/null 2>&1 || missing="$missing valgrind"
 fi
 if wants pgo && [ -z "${LLVM_PROFDATA:-}" ]; then
-    # The format of a raw profile changes with LLVM's version.
-    llvm=$(rustc -vV | sed -n 's/^LLVM version: \([0-9]*\).*/\1/p')
-    command -v "llvm-profdata-$llvm" >/dev/null 2>&1 || missing="$missing llvm-$llvm"
+    # The format of a raw profile changes with LLVM's version, and Debian's lags behind rustc's.
+    [ -x "$(rustc --print target-libdir)/../bin/llvm-profdata" ] || rustup component add llvm-tools
 fi
 if wants guard || wants pgo; then
     pgbench --version >/dev/null 2>&1 || missing="$missing postgresql"
@@ -64,18 +63,21 @@ if wants clients || wants deploy; then
     command -v openssl >/dev/null 2>&1 || missing="$missing openssl"
 fi
 if wants clients; then
-    command -v npm >/dev/null 2>&1 || missing="$missing nodejs npm"
     command -v pg_config >/dev/null 2>&1 || missing="$missing libpq-dev"
 fi
-if wants sdk && ! go version 2>/dev/null | grep -Eq 'go1\.(2[2-9]|[3-9][0-9])' && [ ! -x "$cache/go/bin/go" ]; then
+is_new_go() { "$1" version 2>/dev/null | grep -Eq 'go1\.(2[7-9]|[3-9][0-9])'; }
+# The scripts prefer the cached program, so an old one has to go.
+if wants sdk && ! is_new_go "$cache/go/bin/go"; then rm -rf "$cache/go"; fi
+if wants sdk && ! is_new_go go && [ ! -x "$cache/go/bin/go" ]; then
     if command -v micromamba >/dev/null 2>&1; then
-        micromamba create -q -y -p "$cache/go" --override-channels -c conda-forge go-nocgo
-    elif command -v go >/dev/null 2>&1; then
-        echo "setup: the Go client needs Go 1.22 or newer; install it, or micromamba, which then fetches it" >&2
-        exit 1
+        micromamba create -q -y -p "$cache/go" --override-channels -c conda-forge 'go-nocgo>=1.27'
     else
-        missing="$missing golang-go"
+        echo "setup: the Go client needs Go 1.27 or newer; install it, or micromamba, which then fetches it" >&2
+        exit 1
     fi
+fi
+if wants clients || wants console; then
+    node --version 2>/dev/null | grep -Eq '^v(2[6-9]|[3-9][0-9])\.' || { echo "setup: Node.js 26 or newer is needed (https://nodejs.org)" >&2; exit 1; }
 fi
 if wants mongodb && [ ! -x "$cache/mongodb/bin/mongod" ]; then
     command -v micromamba >/dev/null 2>&1 || { echo "setup: MongoDB comes from conda-forge; install micromamba" >&2; exit 1; }
@@ -83,16 +85,6 @@ if wants mongodb && [ ! -x "$cache/mongodb/bin/mongod" ]; then
 fi
 if wants console; then
     [ -n "${CHROMIUM:-}" ] || command -v chromium >/dev/null 2>&1 || missing="$missing chromium"
-    # Vite needs Node.js 20.19. Debian 13 has it; Debian 12 has 18.
-    if ! node --version 2>/dev/null | grep -Eq '^v(20\.(19|[2-9][0-9])|2[2-9]|[3-9][0-9])\.' && [ ! -x "$cache/node/bin/node" ]; then
-        if command -v micromamba >/dev/null 2>&1; then
-            micromamba create -q -y -p "$cache/node" --override-channels -c conda-forge nodejs=22
-        elif command -v node >/dev/null 2>&1; then
-            echo "setup: the console needs Node.js 20.19 or newer; install it, or micromamba, which then fetches it" >&2
-            exit 1
-        fi
-    fi
-    command -v npm >/dev/null 2>&1 || [ -x "$cache/node/bin/npm" ] || missing="$missing nodejs npm"
 fi
 if wants package; then
     command -v dpkg-shlibdeps >/dev/null 2>&1 || missing="$missing dpkg-dev"

@@ -1,4 +1,4 @@
-//! Compiles the allocator, and chooses link arguments.
+//! Chooses link arguments.
 
 use std::env;
 use std::path::{Path, PathBuf};
@@ -18,7 +18,6 @@ const ARGUMENTS: [&str; 3] = [
 
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");
-    compile_mimalloc();
     if variable("TARGET") != variable("HOST") || !variable("TARGET").ends_with("-linux-gnu") {
         return;
     }
@@ -30,20 +29,6 @@ fn main() {
 
 fn variable(name: &str) -> String {
     env::var(name).expect("cargo sets it")
-}
-
-/// Without large pages, for which `libmimalloc-sys` has no feature. With them each thread keeps 4 MiB for every size class from
-/// 84 to 512 KiB, which no other thread can release: hundreds of megabytes after a few large queries.
-fn compile_mimalloc() {
-    let include = PathBuf::from(variable("DEP_MIMALLOC_INCLUDE_DIR"));
-    let mut build = cc::Build::new();
-    build.file(include.with_file_name("src").join("static.c")).include(include).opt_level(3).warnings(false);
-    build.flags(["-DMI_ENABLE_LARGE_PAGES=0", "-DMI_MALLOC_OVERRIDE", "-DMI_DEBUG=0", "-DNDEBUG"]);
-    build.flags(["-fno-builtin-malloc", "-ftls-model=initial-exec"]);
-    if variable("CARGO_CFG_TARGET_VENDOR") == "apple" {
-        build.flags(["-DMI_OSX_ZONE=1", "-DMI_OSX_INTERPOSE=1"]);
-    }
-    build.compile("allocator");
 }
 
 /// Links as cargo will link the binary.

@@ -8,7 +8,7 @@ fn main() {
     // As in scripts/rocksdb.sh: with RTTI, and with NDEBUG, on which the layout of classes may depend.
     cc::Build::new()
         .cpp(true)
-        .std("c++20")
+        .std("c++23")
         .define("NDEBUG", "1")
         .flag(format!("-isystem{rocksdb}/rocksdb/include"))
         .file(SOURCE)

@@ -2,7 +2,7 @@
 #   docker build -f k8s/operator/Dockerfile -t phantomdb-operator:0.2.0 .
 ARG SERVER_IMAGE=phantomdb:0.2.0
 
-FROM rust:1.95-bookworm AS build
+FROM rust:1.100-bookworm AS build
 RUN --mount=type=bind,target=/context \
     cd /context/k8s/operator && cargo build --locked --release --target-dir /target \
     && ./install.sh /target/release/phantomdb-operator /out

@@ -18,7 +18,7 @@ train() {
     rm -rf "$work/raw"
     "$here/train.sh" "$work/instrumented/release/phantomdb"
     # Functions that never ran are left out, and so are optimized as usual.
-    "${LLVM_PROFDATA:-llvm-profdata-$(rustc -vV | sed -n 's/^LLVM version: \([0-9]*\).*/\1/p')}" \
+    "${LLVM_PROFDATA:-$(rustc --print target-libdir)/../bin/llvm-profdata}" \
         merge --sparse -o "$work/server.profdata" "$work/raw"
 }
 

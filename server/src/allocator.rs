@@ -1,7 +1,8 @@
 //! mimalloc replaces the C library's `malloc`, so Rust and RocksDB share one heap and reuse each other's free memory.
-//! `build.rs` compiles it, and `sql_heap` samples what statements take from it.
+//! `sql_heap` samples what statements take from it.
 
 use crate::os;
+use libmimalloc_sys as _;
 use parking_lot::Mutex;
 use sql::node::resident;
 use sql::resources::memory::evict_columns;

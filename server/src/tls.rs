@@ -55,7 +55,7 @@ pub fn load(certificate: &Path, key: &Path, client_ca: Option<&Path>) -> Result<
     let chain = certificates(certificate)?;
     let certificate_hash = chain.first().and_then(|first| binding::certificate_hash(first));
     let private = private_key(key)?;
-    let provider = Arc::new(tokio_rustls::rustls::crypto::ring::default_provider());
+    let provider = cluster::net::crypto_provider();
     let clients = match client_ca {
         Some(file) => client_verifier(file, provider.clone())?,
         None => WebPkiClientVerifier::no_client_auth(),

@@ -3,7 +3,7 @@
 use crate::support::{self, one, query_rows};
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, SliceRandom};
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use server::start::Server;
 use tempfile::TempDir;
 use tokio_postgres::Client;

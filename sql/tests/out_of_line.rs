@@ -2,7 +2,7 @@
 
 use crate::support::{Client, comes, options, sessions, start, store};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use sql::catalog::keys::out_of_line_prefix;
 use sql::catalog::{Feature, Requirements};
 use sql::node::{SqlNode, SqlOptions};

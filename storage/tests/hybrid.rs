@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use storage::engine::btree::BtreeOptions;
 use storage::engine::hybrid::{HybridEngine, HybridOptions};
 use storage::engine::lsm::LsmOptions;

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::sync::Arc;
 
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use storage::engine::btree::{BtreeEngine, BtreeOptions};
 use storage::engine::lsm::{LsmEngine, LsmOptions};
 use storage::engine::{ApplyState, Engine, Iter, RangeId, ReadMode, Snapshot, Space, Span, WriteBatch};
@@ -103,7 +103,7 @@ fn child<E: Engine>(open: fn(&Path) -> E) {
     let Some(dir) = std::env::var_os(DIRECTORY) else { return };
     let engine = open(Path::new(&dir));
     let mut out = std::io::stdout();
-    for i in applied(&engine) + 1.. {
+    for i in applied(&engine) + 1..u64::MAX {
         engine.apply(&[(RANGE, &iteration(i), ApplyState { applied: i, term: 1 })]).unwrap();
         if i % 500 == 0 {
             engine.checkpoint().unwrap();

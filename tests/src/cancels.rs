@@ -18,7 +18,7 @@ use std::time::{Duration, Instant};
 use launcher::Server;
 use launcher::node::Node;
 use launcher::wire::{Target, Wire, WireError, frontend};
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 
 use crate::powercut::{Harness, Syncs};
 use kinds::{KINDS, Kind};

@@ -72,7 +72,7 @@ impl Harness {
     }
 
     /// The power cut itself, after the process was killed: returns what was lost and clears the journal.
-    pub fn cut(&self, rng: &mut impl rand::Rng) -> Result<Loss, String> {
+    pub fn cut(&self, rng: &mut impl rand::RngExt) -> Result<Loss, String> {
         let records = journal::read(&self.journal)?;
         let loss = restore(&records, &[&self.directory, &self.trash], rng)?;
         for path in [&self.journal, &self.trash] {

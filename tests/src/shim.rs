@@ -9,7 +9,7 @@ pub fn compile(dir: &Path, name: &str, source: &str) -> Result<PathBuf, String> 
     let (file, library) = (dir.join(format!("{name}.c")), dir.join(format!("{name}.so")));
     std::fs::write(&file, source).map_err(|error| format!("{}: {error}", file.display()))?;
     let output = Command::new("cc")
-        .args(["-shared", "-fPIC", "-O2", "-w", "-pthread", "-o"])
+        .args(["-std=gnu23", "-shared", "-fPIC", "-O2", "-w", "-pthread", "-o"])
         .args([&library, &file])
         .output()
         .map_err(|error| format!("running cc: {error}"))?;

@@ -12,7 +12,7 @@ use backup::{
 use bytes::Bytes;
 use cluster::{Node, NodeOptions, SystemEnv};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use storage::Ts;
 use storage::engine::mem::MemEngine;
 use storage::engine::{AnyEngine, Engine as _};

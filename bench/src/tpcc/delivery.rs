@@ -1,6 +1,6 @@
 //! Delivery (clause 2.7): the oldest open order of each district of a warehouse is delivered.
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use tokio_postgres::{Client, Error, Statement};
 

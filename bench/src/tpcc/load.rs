@@ -10,7 +10,7 @@ use futures::future::try_join_all;
 use launcher::wire::Target;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use tokio_postgres::{Client, Error};
 
 use super::random::{LAST_NAME_LOAD, digits, last_name, name, text};

@@ -1,7 +1,7 @@
 //! New-Order (clause 2.4): a customer orders 5 to 15 items. One in a hundred names an item that does not exist and is
 //! rolled back.
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use tokio_postgres::{Client, Error, Statement};
 

@@ -1,6 +1,6 @@
 //! Order-Status (clause 2.6): what became of a customer's last order.
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use tokio_postgres::{Client, Error, Statement};
 

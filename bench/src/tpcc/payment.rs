@@ -1,6 +1,6 @@
 //! Payment (clause 2.5): a customer, sometimes one of another warehouse, pays.
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use tokio_postgres::{Client, Error, Statement};
 

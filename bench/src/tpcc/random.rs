@@ -1,6 +1,6 @@
 //! What the specification draws at random (clauses 2.1.6 and 4.3.2).
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 
 /// The syllables of last names.

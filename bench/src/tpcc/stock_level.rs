@@ -1,6 +1,6 @@
 //! Stock-Level (clause 2.8): how many items of a district's last 20 orders run short.
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use tokio_postgres::{Client, Error, Statement};
 

@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 
 use futures::future::try_join_all;
 use launcher::wire::Target;
+use rand::RngExt;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
 use tokio_postgres::{Client, Error};
 
 use super::delivery::{self, Delivery};
@@ -142,7 +142,7 @@ pub async fn run(
         .zip((1..=scale.warehouses).cycle())
         .map(|(terminal, warehouse)| {
             tokio::spawn(async move {
-                let mut random = StdRng::from_os_rng();
+                let mut random = rand::make_rng::<StdRng>();
                 let (mut warming, mut stats) = (Stats::default(), Stats::default());
                 let mut due = tokio::time::Instant::now();
                 while began.elapsed() < warm_up + time {

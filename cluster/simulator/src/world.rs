@@ -9,7 +9,7 @@ use cluster::NodeId;
 use cluster::driver::{Event, InjectedBug};
 use futures::channel::oneshot;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use storage::log::LogOptions;
 
 use crate::availability::Availability;

@@ -17,7 +17,7 @@ use parking_lot::Mutex;
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 use ring::hmac;
 use serde::{Deserialize, Serialize};
-use tokio_rustls::rustls::crypto::ring::default_provider;
+use tokio_rustls::rustls::crypto::CryptoProvider;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use tokio_rustls::rustls::server::{ParsedCertificate, WebPkiClientVerifier};
@@ -135,7 +135,7 @@ impl Credentials {
         if let Some(new) = self.successor_after(RotationStep::Trust) {
             roots.add(CertificateDer::from_pem_slice(new.authority.as_bytes())?)?;
         }
-        let (roots, provider) = (Arc::new(roots), Arc::new(default_provider()));
+        let (roots, provider) = (Arc::new(roots), crypto_provider());
         let chain = vec![CertificateDer::from_pem_slice(self.certificate.as_bytes())?];
         let key = PrivateKeyDer::from_pem_slice(self.key.as_bytes())?;
         let client = ClientConfig::builder_with_provider(provider.clone())
@@ -221,7 +221,7 @@ fn export<S>(stream: &TlsStream<S>, label: &[u8], context: Option<&[u8]>) -> io:
 
 /// A guest's end: the server has to prove the token before the guest sends or trusts anything.
 pub(super) fn guest_end() -> io::Result<TlsConnector> {
-    let provider = Arc::new(default_provider());
+    let provider = crypto_provider();
     let algorithms = provider.signature_verification_algorithms;
     let verifier = ServerVerifier { roots: None, checks_name: false, algorithms };
     let config = ClientConfig::builder_with_provider(provider)
@@ -231,6 +231,15 @@ pub(super) fn guest_end() -> io::Result<TlsConnector> {
         .with_custom_certificate_verifier(Arc::new(verifier))
         .with_no_client_auth();
     Ok(Arc::new(config).into())
+}
+
+/// The algorithms of every TLS connection of a node.
+#[expect(
+    deprecated,
+    reason = "ring has no post-quantum key exchange, but it is the one provider that we build"
+)]
+pub fn crypto_provider() -> Arc<CryptoProvider> {
+    Arc::new(tokio_rustls::rustls::crypto::ring::default_provider())
 }
 
 #[cfg(test)]

@@ -50,7 +50,9 @@ impl Leader {
 
     /// The newest timestamp that has been issued. `None`: the lease has ended.
     pub fn last_ts(&self) -> Option<Ts> {
-        Some(self.tso.current()).filter(|_| !self.lease.is_over())
+        // The lease is checked after the read.
+        let ts = self.tso.current();
+        (!self.lease.is_over()).then_some(ts)
     }
 
     /// The time that timestamps follow.

@@ -10,7 +10,7 @@ use cluster::keys::META;
 use cluster::{Error, Lease, NodeId, ProposeError, RangeHandler, Tso};
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use simulator::clock::Clock;
 use storage::engine::mem::MemEngine;
 use storage::engine::{AnyEngine, Engine, Op, RangeId, Space, WriteBatch};

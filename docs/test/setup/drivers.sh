@@ -19,7 +19,8 @@ run_python() {
 run_js() {
     if [ "${2:-}" = prisma ]; then
         "$ROOT/tests/clients/run.sh" install-prisma
-        (cd "$cache/prisma" && CHECKPOINT_DISABLE=1 node_modules/.bin/prisma generate)
+        (cd "$cache/prisma" && DO_NOT_TRACK=1 NO_UPDATE_NOTIFIER=1 node_modules/.bin/prisma contract emit)
+        cp "$cache/prisma/contract.json" .
     fi
     ln -sfn "$cache/${2:-node}/node_modules" node_modules
     cp "$1" example.mjs

@@ -109,7 +109,7 @@ impl Demo {
             .await
             .map_err(|_| failed("the nodes did not come together"))??;
         let addresses = self.members.iter().map(|member| member.sql).collect();
-        let shops = Some(Shops { addresses, password: password.clone() }).filter(|_| with_load);
+        let shops = with_load.then(|| Shops { addresses, password: password.clone() });
         if let Some(shops) = &shops {
             open(shops).await.map_err(|error| failed(format!("the shops: {error:?}")))?;
         }

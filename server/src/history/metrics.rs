@@ -102,7 +102,7 @@ impl MetricHistory {
                 page.records.push(Record { time: micros, body, ..Record::default() });
             }
             time = start + step;
-            page.next = Some(time).filter(|_| page.records.len() == PAGE_RECORDS);
+            page.next = (page.records.len() == PAGE_RECORDS).then_some(time);
         }
         Ok(page)
     }

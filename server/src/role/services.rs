@@ -167,7 +167,8 @@ impl Services {
     pub(crate) fn begin_login(&self) -> Option<LoginGuard<'_>> {
         // In this order: `is_vacant` sees the login, or the login sees that it comes too late.
         self.logins.fetch_add(1, SeqCst);
-        Some(LoginGuard(self)).filter(|_| self.is_open())
+        let guard = LoginGuard(self);
+        self.is_open().then_some(guard)
     }
 
     /// Whether no client has a session here or is about to.

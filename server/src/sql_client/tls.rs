@@ -65,7 +65,7 @@ impl Connector {
 }
 
 fn client_config(parameters: &Parameters, mode: Mode) -> Result<ClientConfig, Box<dyn Error>> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = cluster::net::crypto_provider();
     let algorithms = provider.signature_verification_algorithms;
     let verifier = Arc::new(ServerVerifier {
         roots: roots(parameters, mode)?,

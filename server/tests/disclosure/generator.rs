@@ -1,6 +1,6 @@
 //! Generates statements that read markers on their way, and return none.
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 

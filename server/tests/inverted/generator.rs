@@ -1,7 +1,7 @@
 //! Generates values and predicates from a small vocabulary, so that they often match.
 
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 const WORDS: [&str; 10] = [
     "ant",

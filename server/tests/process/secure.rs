@@ -34,7 +34,7 @@ impl TlsConnect<TcpStream> for Tls {
         Box::pin(async move {
             let mut roots = RootCertStore::empty();
             roots.add(self.certificate.clone()).map_err(std::io::Error::other)?;
-            let provider = Arc::new(tokio_rustls::rustls::crypto::ring::default_provider());
+            let provider = cluster::net::crypto_provider();
             let config = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
             let config =
                 config.map_err(std::io::Error::other)?.with_root_certificates(roots).with_no_client_auth();

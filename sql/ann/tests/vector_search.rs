@@ -1,7 +1,7 @@
 //! Searches compared with brute force, and the stored formats under damage.
 
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use sql_ann::{
     Codebook, Effort, Error, List, Lists, Metric, Part, Result, Row, Sample, Search, Segment, Workers,
 };

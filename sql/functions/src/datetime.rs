@@ -298,7 +298,7 @@ const TABLE: Table = &[
     ("statement_timestamp", |cx, _| Ok(Datum::Timestamp(cx.caller.statement_start()))),
     ("timeofday", |cx, _| {
         let now = jiff::Timestamp::now();
-        let shown = now.to_zoned(cx.fmt.time_zone.clone()).strftime("%a %b %d %H:%M:%S.%6f %Y %Z");
+        let shown = now.to_zoned_datetime(cx.fmt.time_zone.clone()).strftime("%a %b %d %H:%M:%S.%6f %Y %Z");
         Ok(Datum::text(shown.to_string()))
     }),
     ("clock_timestamp", |_, _| {

@@ -50,14 +50,13 @@ fn finish([mut a, mut b, mut c]: [u32; 3]) -> u64 {
 pub(super) fn hash_bytes(data: &[u8], seed: u64) -> u64 {
     let word = |bytes: &[u8]| bytes.iter().rev().fold(0u32, |sum, byte| sum << 8 | u32::from(*byte));
     let mut state = start(data.len(), seed);
-    let mut blocks = data.chunks_exact(12);
-    for block in &mut blocks {
+    let (blocks, rest) = data.as_chunks::<12>();
+    for block in blocks {
         for (slot, bytes) in state.iter_mut().zip(block.chunks(4)) {
             *slot = slot.wrapping_add(word(bytes));
         }
         mix(&mut state);
     }
-    let rest = blocks.remainder();
     let part = |from: usize| rest.get(from..).map_or(0, |bytes| word(&bytes[..bytes.len().min(4)]));
     state[0] = state[0].wrapping_add(part(0));
     state[1] = state[1].wrapping_add(part(4));

@@ -4,7 +4,7 @@
 use super::KernelContext;
 use super::args::{float8, int4, invalid, text};
 use super::set::{Rows, SetTable, rows};
-use rand::Rng;
+use rand::RngExt;
 use rustc_hash::{FxHashMap, FxHashSet};
 use sql_types::types::{Datum, Record, TypeRef};
 use sql_types::{Oid, Result, SqlError, SqlState};

@@ -4,7 +4,7 @@ use super::args::{integer, interval, text, uuid};
 use super::datetime::add_interval;
 use super::{KernelContext, Table};
 use md5::Md5;
-use rand::Rng;
+use rand::RngExt;
 use sha1::{Digest, Sha1};
 use sql_types::types::datetime::calendar::UNIX_EPOCH_MICROS;
 use sql_types::types::{Datum, now};
@@ -31,7 +31,7 @@ fn of_time(_: &KernelContext<'_>, _: &[Datum]) -> Result<Datum> {
     });
     let now = GREGORIAN + (now() + UNIX_EPOCH_MICROS) as u64 * 10;
     // Never the same time twice, also when the clock goes back.
-    let before = LAST.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |last| Some(now.max(last + 1)));
+    let before = LAST.try_update(Ordering::Relaxed, Ordering::Relaxed, |last| Some(now.max(last + 1)));
     let ticks = now.max(before.unwrap_or_default() + 1);
     value(Builder::from_gregorian_timestamp(ticks, *clock, node).into_uuid())
 }
@@ -59,7 +59,7 @@ fn version_7(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     const STEP: u64 = 1_000_000 / 4096 + 1;
     static LAST: AtomicU64 = AtomicU64::new(0);
     let now = (now() + UNIX_EPOCH_MICROS) as u64 * 1000;
-    let before = LAST.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |last| Some(now.max(last + STEP)));
+    let before = LAST.try_update(Ordering::Relaxed, Ordering::Relaxed, |last| Some(now.max(last + STEP)));
     let nanos = now.max(before.unwrap_or_default() + STEP);
     let mut time = (nanos / 1000) as i64 - UNIX_EPOCH_MICROS;
     if let Some(shift) = args.first() {

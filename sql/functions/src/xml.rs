@@ -161,7 +161,7 @@ fn element(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let name = text(name)?;
     let attributes = usize::try_from(args::int4(count)?).unwrap_or(0) * 2;
     let mut out = format!("<{name}");
-    for (at, pair) in rest[..attributes.min(rest.len())].chunks_exact(2).enumerate() {
+    for (at, pair) in rest[..attributes.min(rest.len())].as_chunks::<2>().0.iter().enumerate() {
         if !pair[1].is_null() {
             let value = shown(cx, cx.arg_type(at * 2 + 3), &pair[1], false)?;
             attribute(&mut out, text(&pair[0])?, &value);
@@ -185,7 +185,7 @@ fn element(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
 /// An element for each name and value; null when all values are.
 fn forest(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let mut out = String::new();
-    for (at, pair) in args.chunks_exact(2).enumerate().filter(|(_, pair)| !pair[1].is_null()) {
+    for (at, pair) in args.as_chunks::<2>().0.iter().enumerate().filter(|(_, pair)| !pair[1].is_null()) {
         let name = text(&pair[0])?;
         let _ = write!(out, "<{name}>{}</{name}>", shown(cx, cx.arg_type(at * 2 + 1), &pair[1], true)?);
     }

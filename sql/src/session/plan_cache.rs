@@ -35,7 +35,7 @@ pub(super) struct PlanCache {
 
 struct Entry {
     text: Box<str>,
-    declared: SmallVec<[Oid; 4]>,
+    declared: SmallVec<Oid, 4>,
     known: Known,
 }
 

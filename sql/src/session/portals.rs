@@ -18,7 +18,7 @@ use std::sync::Arc;
 
 /// Result formats as Bind gave them: none (all text), one for all, or one per column.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Formats(pub SmallVec<[Format; 8]>);
+pub struct Formats(pub SmallVec<Format, 8>);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Format {
@@ -28,7 +28,7 @@ pub enum Format {
 
 impl Formats {
     pub fn binary() -> Formats {
-        Formats(smallvec::smallvec![Format::Binary])
+        Formats([Format::Binary].into())
     }
 
     /// The format of a column; `check` has made sure that there is one.

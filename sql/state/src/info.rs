@@ -284,7 +284,7 @@ impl PendingSleep {
         let add = |sum: u64| Some(sum.saturating_add(micros));
         let order = std::sync::atomic::Ordering::Relaxed;
         // The closure always returns a value, so the update cannot fail.
-        let _ = self.0.fetch_update(order, order, add);
+        let _ = self.0.try_update(order, order, add);
     }
 
     fn is_requested(&self) -> bool {

@@ -144,10 +144,14 @@ impl Dialect for PhantomDialect {
         }
     }
 
-    fn is_table_factor(&self, keyword: &Keyword, _: &mut Parser) -> bool {
-        !matches!(class_of(*keyword), Some(KeywordClass::Reserved))
+    // `form` rejects the reserved words that begin no function, as `current_user` does.
+    fn is_table_factor(&self, _: &Keyword, _: &mut Parser) -> bool {
+        true
     }
 
+    fn supports_cte_materialization(&self) -> bool {
+        true
+    }
     fn supports_filter_during_aggregation(&self) -> bool {
         true
     }
@@ -747,8 +751,7 @@ fn is_pattern_or_range(expr: &Expr) -> bool {
     matches!(
         expr,
         Expr::Between { .. }
-            | Expr::InList { .. }
-            | Expr::InSubquery { .. }
+            | Expr::In { .. }
             | Expr::Like { .. }
             | Expr::ILike { .. }
             | Expr::SimilarTo { .. }

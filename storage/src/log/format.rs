@@ -52,8 +52,8 @@ impl Header {
         out[..8].copy_from_slice(&MAGIC);
         out[8..12].copy_from_slice(&VERSION.to_le_bytes());
         let fields = [self.segment, self.first_seq, self.durable_seq, self.oldest];
-        for (place, field) in out[16..48].chunks_exact_mut(8).zip(fields) {
-            place.copy_from_slice(&field.to_le_bytes());
+        for (place, field) in out[16..48].as_chunks_mut::<8>().0.iter_mut().zip(fields) {
+            *place = field.to_le_bytes();
         }
         let crc = crc32c::crc32c(&out[..HEADER_CRC]);
         out[HEADER_CRC..].copy_from_slice(&crc.to_le_bytes());
@@ -156,8 +156,8 @@ fn record_crc(segment: u64, bytes: &[u8]) -> u32 {
 /// Checksum of one entry, bound to its place in the group's log.
 pub(super) fn entry_crc(group: RangeId, index: u64, term: u64, kind: EntryKind, data: &[u8]) -> u32 {
     let mut head = [0; 25];
-    for (place, field) in head.chunks_exact_mut(8).zip([group.0, index, term]) {
-        place.copy_from_slice(&field.to_le_bytes());
+    for (place, field) in head.as_chunks_mut::<8>().0.iter_mut().zip([group.0, index, term]) {
+        *place = field.to_le_bytes();
     }
     head[24] = kind as u8;
     crc32c::crc32c_append(crc32c::crc32c(&head), data)

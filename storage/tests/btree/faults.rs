@@ -1,6 +1,6 @@
 //! Power cuts, failing writes and full disks: the engine comes back as a checkpoint, and goes on from there.
 
-use rand::Rng;
+use rand::RngExt;
 use storage::Error;
 use storage::engine::Engine;
 use storage::vfs::{Faults, SimVfs};

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 
-use rand::Rng;
+use rand::RngExt;
 use storage::engine::btree::{BtreeOptions, BtreeSnapshot};
 use storage::engine::{Engine, Iter, ReadMode, Snapshot, Space, Span, WriteBatch};
 use storage::vfs::SimVfs;

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use storage::engine::btree::{BtreeEngine, BtreeOptions, BtreeSnapshot};
 use storage::engine::{ApplyState, Engine, Iter, Op, RangeId, ReadMode, Snapshot, Space, Span, WriteBatch};
 use storage::mvcc::{self, TxnTag, Version};

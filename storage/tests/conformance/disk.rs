@@ -4,7 +4,7 @@ use crate::RANGES;
 use crate::subject::{Model, Subject, apply, copy_consistently, dump, forwards, whole};
 use crate::versions::{version, versioned};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::path::Path;
 use storage::engine::lsm::{LsmEngine, LsmOptions};
 use storage::engine::{ApplyState, Engine, Iter, ReadMode, Snapshot, Space, Span, WriteBatch};

@@ -3,7 +3,7 @@
 use crate::RANGES;
 use crate::subject::{Iteration, Model, Subject, apply, backwards, dump, forwards, whole};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::BTreeMap;
 use storage::Ts;
 use storage::engine::{ApplyState, Engine, Iter, RangeId, ReadMode, Snapshot, Space, Span, WriteBatch};

@@ -3,7 +3,7 @@
 use crate::RANGES;
 use crate::subject::{Subject, apply, forwards, whole};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::sync::Arc;

@@ -3,7 +3,7 @@
 use crate::RANGES;
 use crate::subject::{Subject, apply, forwards, whole};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::BTreeMap;
 use storage::engine::mem::MemEngine;
 use storage::engine::{ApplyState, Engine, ReadMode, Snapshot, Space, Span, WriteBatch};

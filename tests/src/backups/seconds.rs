@@ -130,7 +130,7 @@ impl Living<'_> {
         let last = schedule::second_from(target, "clock_timestamp()")?.max(first + self.plan.instants as u64);
         schedule::wait_archive(target, &Timestamp::of_second(target, last)?)?;
         let mut rng = StdRng::seed_from_u64(self.harness.seed);
-        let mut seconds = (first..=last).choose_multiple(&mut rng, self.plan.instants);
+        let mut seconds = (first..=last).sample(&mut rng, self.plan.instants);
         seconds.sort_unstable();
         let offsets: Vec<u64> = seconds.iter().map(|second| second - first).collect();
         say(&format!("seconds {offsets:?} of the {} after the full backup's", last - first));

@@ -1,6 +1,6 @@
 //! Statements that change the table's rows or its schema.
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 
 use super::queries::predicate;

@@ -5,7 +5,7 @@
 use std::fs::File;
 
 use launcher::running::Running;
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 
 use super::changes::{self, Change, SHRINK};

@@ -1,7 +1,7 @@
 //! Queries over the table that have one right set of rows: none can fail, none depends on the order in which rows are
 //! read, and none shows which of several equal values was taken for a group.
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 
 use super::table::{Column, Table, pick};

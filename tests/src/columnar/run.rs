@@ -14,7 +14,7 @@ use launcher::phantomdb::Phantomdb;
 use launcher::running::{Running, files_below};
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use super::check::Stats;
 use super::incarnation::{Incarnation, World};

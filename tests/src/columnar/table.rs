@@ -3,7 +3,7 @@
 //! Four columns are always there: `id`, which no two rows share, `g` with few values, `v`, which a writer in the
 //! background counts up, and `pad` for large values.
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 

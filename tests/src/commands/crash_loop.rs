@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use launcher::Server;
 use launcher::node::Node;
-use rand::Rng;
+use rand::RngExt;
 use system_tests::cancels::{self, Stats};
 use system_tests::load::{self, Memory, Verdict};
 

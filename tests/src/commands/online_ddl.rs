@@ -15,7 +15,7 @@ use launcher::Server;
 use launcher::phantomdb::Phantomdb;
 use launcher::postgres::Postgres;
 use launcher::wire::{Target, Wire, WireError};
-use rand::Rng;
+use rand::RngExt;
 
 /// Timeout of one statement.
 const TIMEOUT: Duration = Duration::from_secs(1800);

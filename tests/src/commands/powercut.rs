@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use launcher::phantomdb::Phantomdb;
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 use system_tests::load::{self, Memory};
 use system_tests::powercut::{Harness, Syncs};
 

@@ -1,7 +1,7 @@
 //! Queries that have one right list of rows. Every relation has the integer columns `a`, `b` and `c`, so any can stand in
 //! any other; whatever picks rows by their order sorts by all three.
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, SliceRandom};
 

@@ -4,7 +4,7 @@ use std::process::ExitStatus;
 use std::time::{Duration, Instant};
 
 use launcher::cluster::Cluster;
-use rand::Rng;
+use rand::RngExt;
 
 use super::times::{longest_gap, resumed};
 use super::{Fault, Plan};

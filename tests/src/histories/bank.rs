@@ -1,7 +1,7 @@
 //! A bank: money moves between accounts, and whoever adds them up finds what was there at the start.
 
 use launcher::wire::WireError;
-use rand::Rng;
+use rand::RngExt;
 
 use super::leaders::Leaders;
 use super::sessions::{Client, Record, numbers, run};

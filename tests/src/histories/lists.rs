@@ -2,7 +2,7 @@
 //! was read shows who wrote before whom.
 
 use launcher::wire::{Wire, WireError};
-use rand::Rng;
+use rand::RngExt;
 
 use super::check::{Op, Transactions, add_finals, check, lost};
 use super::leaders::Leaders;

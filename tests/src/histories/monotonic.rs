@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use launcher::wire::WireError;
-use rand::Rng;
+use rand::RngExt;
 
 use super::sessions::{Client, Outcome, Record, run};
 use super::site::Site;

@@ -1,7 +1,7 @@
 //! Transactions over a few registers, rows that hold one number. A write leaves nothing of the number before it.
 
 use launcher::wire::WireError;
-use rand::Rng;
+use rand::RngExt;
 
 use super::check::{Op, add_finals, check};
 use super::sessions::{Client, numbers, run};

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use launcher::wire::{Wire, WireError};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use super::site::Site;
 use super::{Level, Plan};

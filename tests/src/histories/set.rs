@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use launcher::wire::WireError;
-use rand::Rng;
+use rand::RngExt;
 
 use super::sessions::{Client, Outcome, Record, numbers, run};
 use super::site::Site;

@@ -1,7 +1,7 @@
 //! Lists again, each a table of its own that is made by whoever needs it first, inside of a transaction.
 
 use launcher::wire::WireError;
-use rand::Rng;
+use rand::RngExt;
 
 use super::check::{Op, add_finals, check, lost};
 use super::sessions::{Client, numbers, run};

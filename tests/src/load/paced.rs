@@ -9,7 +9,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use launcher::wire::{Target, Wire, WireError};
-use rand::Rng;
+use rand::RngExt;
 
 use super::worker::transfer_steps;
 use super::{ACCOUNTS, Open, Worker};

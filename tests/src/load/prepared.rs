@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use launcher::wire::{Target, Wire, WireError};
-use rand::Rng;
+use rand::RngExt;
 
 use super::worker::{End, ended, retry_after_rollback};
 use super::{RESPONSE_TIMEOUT, Stats, Verdict};

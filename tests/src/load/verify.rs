@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use launcher::wire::{Target, Wire, WireError};
-use rand::Rng;
+use rand::RngExt;
 
 use super::{ACCOUNTS, Memory, Open, RESPONSE_TIMEOUT, START_BALANCE};
 

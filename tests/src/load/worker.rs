@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use launcher::wire::{Target, Wire, WireError};
-use rand::Rng;
+use rand::RngExt;
 
 use super::{ACCOUNTS, Open, RESPONSE_TIMEOUT, Stats, Worker};
 use crate::classify::{ErrorClass, classify, is_timeout};
@@ -66,7 +66,7 @@ fn count(id: usize, wire: &mut Wire) -> Result<End, String> {
     }
 }
 
-fn transfer(id: usize, seq: i64, wire: &mut Wire, rng: &mut impl Rng) -> Result<End, String> {
+fn transfer(id: usize, seq: i64, wire: &mut Wire, rng: &mut impl RngExt) -> Result<End, String> {
     let src = rng.random_range(0..ACCOUNTS);
     let dst = (src + rng.random_range(1..ACCOUNTS)) % ACCOUNTS;
     let amount = rng.random_range(1..20);

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 use launcher::network::Link;
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 

@@ -71,9 +71,7 @@ impl<'a> Restores<'a> {
         command::verify(&self.harness, &self.location)?;
         self.compare(None, newest).map_err(|why| format!("the restore of the newest state: {why}"))?;
         let snapshots = self.snapshots.lock().expect("a client does not panic");
-        for (time, expected) in
-            snapshots.choose_multiple(&mut StdRng::seed_from_u64(self.harness.seed), count)
-        {
+        for (time, expected) in snapshots.sample(&mut StdRng::seed_from_u64(self.harness.seed), count) {
             self.compare(Some(time), expected).map_err(|why| format!("the restore to {time}: {why}"))?;
         }
         say(&format!("{} restores are equal", 1 + count.min(snapshots.len())));

@@ -10,7 +10,7 @@ use launcher::network::Network;
 use launcher::running::files_below;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use super::clients::{Client, Clients};
 use super::faults::{Fault, Strike};

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use launcher::wire::{Target, Wire, WireError};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use crate::classify::{ErrorClass, classify};
 

@@ -20,7 +20,7 @@ mod write_skew;
 
 use std::time::Duration;
 
-use rand::Rng;
+use rand::RngExt;
 
 use super::clients::Client;
 use super::session::{Attempt, Session};

@@ -1,7 +1,7 @@
 //! Joins of up to six tables along the foreign keys of `tests/plans/schema.sql`. The text refers to the rules of
 //! `tests/plans/tables.grammar`, which supply the conditions and columns.
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 

@@ -10,7 +10,7 @@ use launcher::phantomdb::Phantomdb;
 use launcher::running::Running;
 use launcher::wire::{Target, WireError};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use super::case::{Case, Values};
 use super::joins;

@@ -54,7 +54,7 @@ impl Server {
         let begin = "BEGIN; SET LOCAL phantom.executor = random; SET LOCAL statement_timeout = '10s'";
         let outcome = self.run_after(begin, case)?;
         let is_late = outcome.result.as_ref().is_err_and(|error| error.sqlstate() == Some("57014"));
-        Ok(Some(outcome).filter(|_| !is_late))
+        Ok((!is_late).then_some(outcome))
     }
 
     fn run_after(&mut self, begin: &str, case: &Case) -> Result<Outcome, WireError> {

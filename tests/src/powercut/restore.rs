@@ -10,7 +10,7 @@ use std::fs::{self, File};
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
-use rand::Rng;
+use rand::RngExt;
 
 use super::journal::{Change, Record};
 
@@ -29,7 +29,7 @@ pub struct Loss {
 }
 
 /// Takes unsynced changes back, in reverse order: first bytes (by inode, wherever the file is now), then names.
-pub fn restore(records: &[Record], places: &[&Path], rng: &mut impl Rng) -> Result<Loss, String> {
+pub fn restore(records: &[Record], places: &[&Path], rng: &mut impl RngExt) -> Result<Loss, String> {
     let mut loss = Loss::default();
     let fates = decide(records, rng, &mut loss);
     let files = by_inode(places);
@@ -51,7 +51,7 @@ enum Fate {
     Lost,
 }
 
-fn decide(records: &[Record], rng: &mut impl Rng, loss: &mut Loss) -> Vec<Fate> {
+fn decide(records: &[Record], rng: &mut impl RngExt, loss: &mut Loss) -> Vec<Fate> {
     // Ordered, so that a seed decides the same way each time.
     let mut unsynced: BTreeMap<u64, Vec<usize>> = BTreeMap::new();
     for (at, record) in records.iter().enumerate() {
@@ -91,7 +91,7 @@ fn undo_bytes(
     fate: Fate,
     files: &HashMap<u64, PathBuf>,
     loss: &mut Loss,
-    rng: &mut impl Rng,
+    rng: &mut impl RngExt,
 ) -> Result<(), String> {
     let (offset, size, old) = match &record.change {
         Change::Write { offset, size, old, .. } => (*offset, *size, old),
@@ -119,7 +119,7 @@ fn undo_bytes(
 }
 
 /// How many bytes of a torn write reached the disk: up to a sector's border inside it, 0 if there is none.
-fn torn_at(offset: u64, extent: u64, rng: &mut impl Rng) -> u64 {
+fn torn_at(offset: u64, extent: u64, rng: &mut impl RngExt) -> u64 {
     let first = offset / SECTOR + 1;
     let last = (offset + extent) / SECTOR;
     if first > last { 0 } else { (rng.random_range(first..=last) * SECTOR - offset).min(extent) }

@@ -78,7 +78,7 @@ pub enum Expect {
 
 #[derive(Debug, Default)]
 pub struct Buffer {
-    keys: BTreeMap<Key, SmallVec<[Write; 1]>>,
+    keys: BTreeMap<Key, SmallVec<Write, 1>>,
     /// The position of the next write.
     next: u64,
     /// Writes below this position are visible to somebody and stay as they are.
@@ -213,7 +213,7 @@ impl Buffer {
         if is_empty(lo, hi) {
             return vec![];
         }
-        let visible = |(key, writes): (&Key, &SmallVec<[Write; 1]>)| {
+        let visible = |(key, writes): (&Key, &SmallVec<Write, 1>)| {
             let write = writes.iter().rev().find(|write| write.at < limit)?;
             Some((key.clone(), write.row.clone()))
         };
@@ -255,7 +255,7 @@ impl Buffer {
     }
 
     /// Removes all writes; positions go on.
-    pub fn take(&mut self) -> BTreeMap<Key, SmallVec<[Write; 1]>> {
+    pub fn take(&mut self) -> BTreeMap<Key, SmallVec<Write, 1>> {
         self.bytes = 0;
         self.log = Vec::new();
         std::mem::take(&mut self.keys)

@@ -22,7 +22,7 @@ pub use block::KvBlock;
 /// A user key without version suffix. A short one lies in the value itself: to copy it allocates nothing
 /// and touches no counter that other threads use.
 #[derive(Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Key(SmallVec<[u8; INLINE]>);
+pub struct Key(SmallVec<u8, INLINE>);
 
 /// As long as a key may be without memory of its own: a table's prefix and two or three columns.
 const INLINE: usize = 24;
@@ -30,7 +30,7 @@ const INLINE: usize = 24;
 impl Key {
     #[inline]
     pub fn copy_from_slice(bytes: &[u8]) -> Key {
-        Key(SmallVec::from_slice(bytes))
+        Key(SmallVec::from(bytes))
     }
 }
 

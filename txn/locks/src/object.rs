@@ -34,7 +34,7 @@ const MAX_LENGTH: usize = 15;
 impl LockObject {
     /// Its key in the lock table.
     pub fn key(self) -> Key {
-        let mut key = SmallVec::<[u8; MAX_LENGTH]>::new();
+        let mut key = SmallVec::<u8, MAX_LENGTH>::new();
         key.push(0);
         match self {
             LockObject::Table { database, table } => {

@@ -28,7 +28,7 @@ struct Waiter {
 
 #[derive(Debug, Default)]
 pub struct KeyLock {
-    holders: SmallVec<[(TxnId, Modes); 1]>,
+    holders: SmallVec<(TxnId, Modes), 1>,
     #[expect(clippy::box_collection, reason = "nearly every lock has no waiter: one word, not four")]
     queue: Option<Box<VecDeque<Waiter>>>,
 }

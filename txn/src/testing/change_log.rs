@@ -6,7 +6,7 @@ use bytes::Bytes;
 use cluster::SplitAt;
 use cluster::rpc::block_on;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use super::TestNode;
 use crate::large::spill;

@@ -251,7 +251,7 @@ async fn of_two_loads_that_share_a_key_the_second_waits() {
 
 #[test]
 fn rows_are_followed_through_any_key_changes_of_one_transaction() {
-    use rand::{Rng, SeedableRng};
+    use rand::{RngExt, SeedableRng};
     for seed in 0..200 {
         let mut random = rand::rngs::StdRng::seed_from_u64(seed);
         let buffer_bytes = if seed % 2 == 0 { 1 << 20 } else { 100 };

@@ -12,7 +12,7 @@ use futures::executor::block_on;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use storage::Ts;
 use storage::engine::mem::MemEngine;
 

@@ -18,7 +18,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use storage::engine::{Iter, RangeId, ReadMode, Snapshot, Space, Span};
 use storage::vfs::Faults;
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures::executor::block_on;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use super::{TestNode, key, table};
 use crate::{Direction, KvBlock, Limits, ReadView, Span, TxnDb, TxnOptions};

@@ -534,7 +534,7 @@ impl<W> Driver<W> {
     fn wake_waiters(&mut self, range: RangeId, now: Duration) {
         let index = self.shared.known_state(range).applied;
         let Some(it) = self.placed.assignments.ranges.get_mut(&range) else { return };
-        let serving = Some(it.assignee).filter(|_| it.phase == Phase::Served);
+        let serving = (it.phase == Phase::Served).then_some(it.assignee);
         let mut is_unsettled = false;
         for (waiter, wanted, until) in std::mem::take(&mut it.waiters) {
             let result = match (wanted, serving) {

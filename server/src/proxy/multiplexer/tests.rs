@@ -4,7 +4,7 @@ use super::{End, Multiplexer, Stream};
 use cluster::net::Encoding::Protobuf;
 use futures::FutureExt;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::io::ErrorKind;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};

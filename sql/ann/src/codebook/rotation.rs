@@ -52,7 +52,7 @@ fn hadamard(numbers: &mut [f32]) {
             *four = [(a + b) + (c + d), (a - b) + (c - d), (a + b) - (c + d), (a - b) - (c - d)]
                 .map(|sum| sum * scale);
         }
-        sixteen.chunks_exact_mut(8).for_each(butterfly);
+        sixteen.as_chunks_mut::<8>().0.iter_mut().for_each(|eight| butterfly(eight));
         butterfly(sixteen);
     }
     for stage in 5..=numbers.len().ilog2() {

@@ -33,7 +33,8 @@ impl Binder<'_> {
         let mut open = None;
         let arbiter = match &conflict.conflict_target {
             None => None,
-            Some(ConflictTarget::Columns(names)) => {
+            // `syntax::conflict` has moved the predicate among the columns.
+            Some(ConflictTarget::Columns { columns: names, .. }) => {
                 open = Some(self.inference(table, names)?);
                 None
             }

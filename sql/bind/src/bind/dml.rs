@@ -96,6 +96,9 @@ impl Binder<'_> {
     }
 
     fn insert(&mut self, insert: &ast::Insert) -> Result<Parts> {
+        if insert.by_name {
+            return Err(foreign_clause("BY"));
+        }
         let TableObject::TableName(name) = &insert.table else {
             return Err(SqlError::not_built("INSERT into something other than a table"));
         };
@@ -267,6 +270,9 @@ impl Binder<'_> {
     }
 
     fn update(&mut self, update: &ast::Update) -> Result<Parts> {
+        if update.on_cluster.is_some() {
+            return Err(foreign_clause("ON"));
+        }
         let TableFactor::Table { name, alias, .. } = &update.table.relation else {
             return Err(SqlError::not_built("UPDATE of something other than a table"));
         };
@@ -290,6 +296,9 @@ impl Binder<'_> {
     }
 
     fn delete(&mut self, delete: &ast::Delete) -> Result<Parts> {
+        if delete.on_cluster.is_some() {
+            return Err(foreign_clause("ON"));
+        }
         let (FromTable::WithFromKeyword(from) | FromTable::WithoutKeyword(from)) = &delete.from;
         let Some(TableFactor::Table { name, alias, .. }) = from.first().map(|f| &f.relation) else {
             return Err(SqlError::not_built("DELETE from something other than a table"));
@@ -391,4 +400,9 @@ pub(super) fn check_width(width: usize, columns: usize, places: &[Offset], more_
         return Err(place(SqlError::new(SqlState::SYNTAX_ERROR, message), *fewer_at));
     }
     Ok(())
+}
+
+/// The error for a clause of another SQL dialect, which `sqlparser` accepts.
+pub(super) fn foreign_clause(word: &str) -> SqlError {
+    SqlError::new(SqlState::SYNTAX_ERROR, format!("syntax error at or near \"{word}\""))
 }

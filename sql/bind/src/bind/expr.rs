@@ -62,8 +62,10 @@ impl Binder<'_> {
                 self.is_json(expr, kind.as_ref(), unique_keys.as_ref(), *negated)
             }
             ast::Expr::Between { expr, negated, low, high } => self.between(expr, *negated, low, high),
-            ast::Expr::InList { expr, list, negated } => self.in_list(expr, list, *negated),
-            ast::Expr::InSubquery { expr, subquery, negated } => {
+            ast::Expr::In { expr, target: ast::InTarget::List(list), negated, .. } => {
+                self.in_list(expr, list, *negated)
+            }
+            ast::Expr::In { expr, target: ast::InTarget::Subquery(subquery), negated, .. } => {
                 self.quantified(expr, "=", subquery, false, *negated)
             }
             ast::Expr::AnyOp { left, compare_op, right, .. } => self.any_all(left, compare_op, right, false),

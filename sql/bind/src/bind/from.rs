@@ -344,6 +344,8 @@ impl Binder<'_> {
                 }
                 merged
             }
+            // `syntax::rewrite` has moved every name among the columns.
+            JoinConstraint::UsingAlias(_, alias) => return Err(super::dml::foreign_clause(&alias.value)),
             JoinConstraint::Natural => {
                 let names = self.shared_columns(start, middle);
                 self.merge_columns(kind, start, middle, &names)?

@@ -72,8 +72,12 @@ impl Binder<'_> {
                 self.order_by(tree.order_by.as_ref())?;
             }
             SetExpr::Table(table) => {
-                let parts: Vec<&str> =
-                    table.schema_name.iter().chain(&table.table_name).map(String::as_str).collect();
+                let parts: Vec<&str> = table
+                    .schema_name
+                    .iter()
+                    .chain(&table.table_name)
+                    .map(|name| name.value.as_str())
+                    .collect();
                 let item = self.from_relation(&parts, None, None)?;
                 self.level().query.from.push(item);
                 self.star_targets(None)?;

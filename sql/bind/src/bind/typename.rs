@@ -11,6 +11,7 @@ use crate::types::{TypeRef, typmod_in};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{
     ArrayElemTypeDef, CharacterLength, DataType, ExactNumberInfo, IntervalFields, ObjectName, TimezoneInfo,
+    TypeModifier,
 };
 
 impl Binder<'_> {
@@ -69,7 +70,7 @@ impl Binder<'_> {
                 | ArrayElemTypeDef::AngleBracket(element)
                 | ArrayElemTypeDef::Parenthesis(element),
             ) => self.array_type(element),
-            DataType::Custom(name, modifiers) if modifiers[..] == [OF_COLUMN] => {
+            DataType::Custom(name, modifiers) if matches!(&modifiers[..], [TypeModifier::Identifier(it)] if it.value == OF_COLUMN) => {
                 self.column_type(name).map(|ty| TypeRef { typmod: -1, ..ty })
             }
             DataType::Custom(name, modifiers) => self.custom_type(name, modifiers),
@@ -130,7 +131,7 @@ impl Binder<'_> {
         })
     }
 
-    fn custom_type(&self, name: &ObjectName, modifiers: &[String]) -> Result<TypeRef> {
+    fn custom_type(&self, name: &ObjectName, modifiers: &[TypeModifier]) -> Result<TypeRef> {
         let parts: Vec<(&str, bool, Option<usize>)> = name
             .0
             .iter()
@@ -162,7 +163,11 @@ impl Binder<'_> {
             None => e,
         })?;
         self.mention_type(name, ty.oid);
-        let numbers: Vec<u64> = modifiers.iter().filter_map(|m| m.trim().parse().ok()).collect();
+        let number = |modifier: &TypeModifier| match modifier {
+            TypeModifier::Number(text, _) | TypeModifier::String(text) => text.trim().parse().ok(),
+            TypeModifier::Identifier(_) => None,
+        };
+        let numbers: Vec<u64> = modifiers.iter().filter_map(number).collect();
         let typmod = match (ty.oid, numbers.as_slice()) {
             (_, []) => -1,
             (Oid::VARCHAR | Oid::BPCHAR, [n]) => *n as i32 + 4,

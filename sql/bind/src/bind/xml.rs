@@ -120,7 +120,7 @@ impl Binder<'_> {
     fn named_items(&mut self, items: &[&ast::Expr], what: &str) -> Result<Vec<Expr>> {
         let mut args: Vec<Expr> = vec![];
         let mut names: Vec<String> = vec![];
-        for pair in items.chunks_exact(2) {
+        for pair in items.as_chunks::<2>().0 {
             let at = offset_of(pair[1].span());
             let rejected = |message| Err(place(SqlError::new(SqlState::SYNTAX_ERROR, message), at));
             let name = match (string(pair[0]), pair[1]) {

@@ -35,7 +35,7 @@ pub(super) async fn alter(
         RoutineAction::DependsOn { extension, depends } => {
             let extension = extension::named(&fold(extension), cx)?.oid;
             routine.depends_on.retain(|known| *known != extension);
-            routine.depends_on.extend(Some(extension).filter(|_| *depends));
+            routine.depends_on.extend((*depends).then_some(extension));
             return change::replace(cx, Descriptor::Function(routine)).await;
         }
     }
@@ -166,7 +166,7 @@ pub(super) fn find(
         };
         return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
     }
-    Ok(Some(found).filter(|_| fits))
+    Ok(fits.then_some(found))
 }
 
 /// The routine that a statement names, or an error: 0A000 for one of PostgreSQL's own.

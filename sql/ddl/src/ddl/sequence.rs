@@ -198,6 +198,9 @@ pub(super) fn of_column(options: &[SequenceOptions]) -> Result<Vec<SequenceOptio
             SequenceOptions::Cache(value) => SequenceOption::Cache(integer(value)?),
             // The sqlparser crate says whether NO precedes the word.
             SequenceOptions::Cycle(no) => SequenceOption::Cycle(!*no),
+            SequenceOptions::DataType(_) | SequenceOptions::OwnedBy(_) => {
+                return Err(SqlError::internal("an option that `syntax::identity` does not read"));
+            }
         })
     };
     options.iter().map(option).collect()

@@ -116,7 +116,7 @@ pub(super) fn estimate(node: &SqlNode, job: &Job) -> Result<()> {
 }
 
 /// What is to be written of a row, each with its index.
-type Entries = SmallVec<[(Oid, Entry); 1]>;
+type Entries = SmallVec<(Oid, Entry), 1>;
 
 struct Filler<'a> {
     catalog: &'a CatalogSnapshot,

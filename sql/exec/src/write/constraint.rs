@@ -74,7 +74,7 @@ fn reject_other_indexes(
     let changes = cx.txn.catalog().changes();
     let others = |index: &Oid| !changes.iter().any(|change| change.oid() == *index);
     // Their numbers say where the entries are.
-    let all = |catalog: &CatalogSnapshot| -> SmallVec<[(Oid, u32); 8]> {
+    let all = |catalog: &CatalogSnapshot| -> SmallVec<(Oid, u32), 8> {
         let indexes = catalog.indexes_of(table.oid).map(|index| (index.oid, index.number));
         let shadow_table = catalog.shadow_table_of(table.oid).map(|shadow_table| (shadow_table.oid, 0));
         indexes.chain(shadow_table).filter(|(oid, _)| others(oid)).collect()

@@ -92,7 +92,7 @@ impl<'s> Side<'s> {
 pub(super) struct Leaf<'s> {
     above: Side<'s>,
     pub(super) codec: Arc<TableCodec>,
-    columns: SmallVec<[usize; 4]>,
+    columns: SmallVec<usize, 4>,
 }
 
 impl<'s> Leaf<'s> {
@@ -129,7 +129,7 @@ fn candidates(
 ) -> Result<Candidates> {
     let partitions = Partitions::of(catalog, table.oid)?;
     let columns = table.partitioned.iter().flat_map(|key| &key.columns);
-    let mut values: SmallVec<[Datum; 2]> = SmallVec::new();
+    let mut values: SmallVec<Datum, 2> = SmallVec::new();
     for (column, part) in columns.zip(&partitions.parts) {
         let name = table.column(column.column).map(|column| &column.name);
         let at = side.columns.iter().position(|at| Some(&side.codec.table.columns[*at].name) == name);

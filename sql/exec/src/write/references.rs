@@ -39,7 +39,7 @@ pub enum Hold {
 }
 
 /// A key's values in their own bytes; two integers stay out of the heap.
-type KeyValues = SmallVec<[u8; 24]>;
+type KeyValues = SmallVec<u8, 24>;
 
 /// The referenced keys of one foreign key: the key that finds the row, and the child's own values.
 #[derive(Default)]
@@ -87,7 +87,7 @@ impl References {
         catalog: &CatalogSnapshot,
     ) -> Result<()> {
         for (at, (reference, own)) in references.iter().zip(&mut self.of).enumerate() {
-            let key: SmallVec<[&Datum; 4]> = reference.child_columns.iter().map(|c| &values[*c]).collect();
+            let key: SmallVec<&Datum, 4> = reference.child_columns.iter().map(|c| &values[*c]).collect();
             let nulls = key.iter().filter(|value| value.is_null()).count();
             if nulls > 0 {
                 if reference.key.match_full && nulls < key.len() && self.mixed.is_none() {
@@ -104,7 +104,7 @@ impl References {
             if own.known.len() >= self.max_known {
                 own.known.clear();
             }
-            if !own.known.insert(KeyValues::from_slice(&self.scratch)) {
+            if !own.known.insert(KeyValues::from(&self.scratch[..])) {
                 continue;
             }
             let found_by = match reference.needs_search() {

@@ -7,7 +7,7 @@ use super::algorithm;
 use super::cipher::{Cipher, aes, blowfish, failed, mix};
 use crate::args::{bytes, text};
 use crate::{KernelContext, Table};
-use rand::{Rng, RngCore};
+use rand::{Rng, RngExt};
 use sql_types::types::Datum;
 use sql_types::{Result, SqlError};
 

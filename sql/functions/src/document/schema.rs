@@ -250,7 +250,7 @@ impl Validation<'_> {
         evaluated: &mut Evaluated,
     ) -> Checked {
         for (at, (key, value)) in object.iter().enumerate() {
-            let mut ids: smallvec::SmallVec<[Id; 2]> = named.get(key).copied().into_iter().collect();
+            let mut ids: smallvec::SmallVec<Id, 2> = named.get(key).copied().into_iter().collect();
             for (pattern, id) in patterns {
                 ids.extend(pattern.is_match(key)?.then_some(*id));
             }

@@ -184,7 +184,7 @@ fn shape_of<'v>(value: &JsonSource<'v>) -> Result<Shape<'v>> {
 
 /// JSON arrays inside each other become dimensions: all of a level must have one length.
 fn array_of(cx: &KernelContext<'_>, element: TypeRef, items: Vec<JsonSource<'_>>) -> Result<Datum> {
-    let (mut dims, mut values) = (smallvec::SmallVec::<[ArrayDim; 1]>::new(), Vec::new());
+    let (mut dims, mut values) = (smallvec::SmallVec::<ArrayDim, 1>::new(), Vec::new());
     flatten(cx, element, items, 0, &mut dims, &mut values)?;
     if values.is_empty() {
         dims.clear();
@@ -201,7 +201,7 @@ fn flatten(
     element: TypeRef,
     items: Vec<JsonSource<'_>>,
     depth: usize,
-    dims: &mut smallvec::SmallVec<[ArrayDim; 1]>,
+    dims: &mut smallvec::SmallVec<ArrayDim, 1>,
     values: &mut Vec<Datum>,
 ) -> Result<()> {
     let malformed = |detail: &str| {

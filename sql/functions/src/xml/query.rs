@@ -58,7 +58,7 @@ fn pairs<'d>(items: &'d [Datum], if_null: &str) -> Result<Vec<(&'d str, &'d str)
     if items.iter().any(Datum::is_null) {
         return Err(SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, if_null));
     }
-    items.chunks_exact(2).map(|pair| Ok((text(&pair[0])?, text(&pair[1])?))).collect()
+    items.as_chunks::<2>().0.iter().map(|pair| Ok((text(&pair[0])?, text(&pair[1])?))).collect()
 }
 
 /// PostgreSQL 15 reports a syntax error with another `code` in each place.

@@ -201,7 +201,7 @@ pub(super) enum Node {
 }
 
 /// Arguments of a call, on the stack for the usual arities.
-pub(super) type Args = SmallVec<[Datum; 4]>;
+pub(super) type Args = SmallVec<Datum, 4>;
 
 impl Compiled {
     /// The value over a row of slots.

@@ -95,7 +95,7 @@ pub(super) fn build_array(
             ),
         ));
     }
-    let mut dims = smallvec::smallvec![ArrayDim { len: count, lower: 1 }];
+    let mut dims = smallvec::SmallVec::from([ArrayDim { len: count, lower: 1 }]);
     dims.extend(first.dims.iter().copied());
     Ok(Datum::Array(Arc::new(ArrayValue { element, dims, items: all })))
 }

@@ -19,7 +19,7 @@ const OF_SNAPSHOT: [&str; 3] = ["pg_current_snapshot", "pg_export_snapshot", "xi
 /// All reads of a plan.
 #[derive(Default)]
 pub struct Footprint<'p> {
-    pub reads: SmallVec<[&'p TableRead; 2]>,
+    pub reads: SmallVec<&'p TableRead, 2>,
     /// Later parameters are columns of rows that the statement finds. `None`: there are none.
     pub given: Option<usize>,
 }

@@ -91,7 +91,7 @@ pub struct Entry {
 }
 
 /// What one row has in one index, in key order.
-pub type Entries = SmallVec<[Entry; 1]>;
+pub type Entries = SmallVec<Entry, 1>;
 
 impl IndexExpr {
     pub(super) fn into_compiled(self) -> Compiled {

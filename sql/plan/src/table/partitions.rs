@@ -44,7 +44,7 @@ pub struct Partitions {
 }
 
 /// The values of a partition key.
-pub type KeyValues = SmallVec<[Datum; 2]>;
+pub type KeyValues = SmallVec<Datum, 2>;
 
 impl Partitions {
     /// Compiled once per snapshot.

@@ -185,7 +185,7 @@ impl Part {
             let mut value = vec![];
             next.encode_row(&values, &mut value)?;
             let exclusive = shadow_table.may_meet(next.key_columns().map(Some));
-            return Ok(Entries::from_buf([Entry { key, value, exclusive }]));
+            return Ok(Entries::from([Entry { key, value, exclusive }]));
         };
         let index = &next.indexes[index];
         let mut entries = index.entries(&values, next.key_suffix(&key), eval)?;

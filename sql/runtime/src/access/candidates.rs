@@ -72,7 +72,7 @@ impl Formula {
                 places.try_fold(Place::of(&[]), |last, place| Some(last.max(place?)))
             }
             _ => {
-                let mut places: SmallVec<[Place<'t>; 32]> = places.flatten().collect();
+                let mut places: SmallVec<Place<'t>, 32> = places.flatten().collect();
                 (places.len() >= count).then(|| *places.select_nth_unstable(count - 1).1)
             }
         }

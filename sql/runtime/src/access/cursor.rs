@@ -160,7 +160,7 @@ impl Cursor {
         let progress = self.read(cx, max, &mut passed).await?;
         let is_behind = matches!(progress, Progress::Done(_)) && max.is_none_or(|max| passed.rows < max);
         if passed.rows > 0 || is_behind {
-            self.place(cx, Some(&passed.last[..]).filter(|_| !is_behind));
+            self.place(cx, (!is_behind).then_some(&passed.last[..]));
         }
         self.rows.position += passed.rows as usize + usize::from(is_behind && !was_behind);
         self.rows.is_behind = is_behind;

@@ -87,7 +87,7 @@ pub struct Cursor {
     pending: Option<Box<(KvBlock, Range<usize>)>>,
 }
 
-type Columns = SmallVec<[usize; 4]>;
+type Columns = SmallVec<usize, 4>;
 
 enum ReadSource {
     /// Rows are in the block already, or there are none.
@@ -112,7 +112,7 @@ enum ReadSource {
 impl Cursor {
     /// Opens a cursor; a single key is looked up at once.
     pub async fn open(read: &TableRead, view: ReadView, eval: &EvalContext<'_>) -> Result<Cursor> {
-        let covered = read.access.is_covering().then(|| Columns::from_slice(read.needed_columns()));
+        let covered = read.access.is_covering().then(|| Columns::from(read.needed_columns()));
         Cursor::by(&read.codec, &read.access, read.direction, covered, view, eval).await
     }
 

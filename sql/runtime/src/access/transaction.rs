@@ -49,11 +49,11 @@ pub struct TxnHandle {
     catalog: TxnCatalog,
     view: Option<ReadView>,
     /// Tables whose schema cannot change before the transaction ends, and when it changed last.
-    pinned: SmallVec<[(Oid, Ts); 4]>,
+    pinned: SmallVec<(Oid, Ts), 4>,
     /// When constraints are checked, and what waits for the end.
     pub constraints: ConstraintState,
     /// Tables that statements have locked, how strongly, and the newest version of the catalog when they got the lock.
-    locked: SmallVec<[(Oid, TableMode, Ts); 4]>,
+    locked: SmallVec<(Oid, TableMode, Ts), 4>,
     /// Whether the body that runs may end the transaction.
     pub may_end: MayEnd,
     /// Counts the transactions that bodies have ended.
@@ -74,7 +74,7 @@ pub struct TxnHandle {
     /// The bodies around the running statement, the outermost first.
     pub callers: Vec<Caller>,
     /// The tables of the modifications that are in progress, the innermost last. Their triggers may not redefine them.
-    pub changing: SmallVec<[Oid; 2]>,
+    pub changing: SmallVec<Oid, 2>,
     /// Of the running statement.
     pub instrument: Option<Box<Instrument>>,
     /// See `ExecContext::note_outline`.

@@ -13,7 +13,7 @@ use crate::catalog::key_kind;
 use crate::table::TableCodec;
 use crate::types::{Datum, compare};
 use crate::{Result, txn_error};
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use std::cmp::Ordering;
 use storage::engine::{Direction, Span};

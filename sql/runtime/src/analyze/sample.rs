@@ -9,7 +9,7 @@ use crate::statistics::TARGET;
 use crate::table::TableCodec;
 use crate::types::Datum;
 use crate::{Result, txn_error};
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use std::sync::Arc;
 use storage::engine::Direction;

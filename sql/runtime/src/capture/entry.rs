@@ -26,7 +26,7 @@ pub(super) const ORIGIN: u8 = b'O';
 pub(super) const PUT: u8 = b'P';
 pub(super) const REMOVE: u8 = b'R';
 
-pub(super) type Fields<'e> = SmallVec<[&'e [u8]; 5]>;
+pub(super) type Fields<'e> = SmallVec<&'e [u8], 5>;
 
 pub(super) fn encode(kind: u8, fields: &[&[u8]]) -> Vec<u8> {
     let bytes: usize =

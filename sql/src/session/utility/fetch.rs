@@ -68,7 +68,7 @@ impl Session {
         let portal = Portal {
             columns: prepared.columns.clone(),
             prepared: prepared.clone(),
-            formats: Formats(smallvec::smallvec![format]),
+            formats: Formats([format].into()),
             state: PortalState::Cursor { scroll: cursor.is_scrollable(), is_held: false },
             hold: *hold,
             depth: self.txn.savepoints.len(),

@@ -100,7 +100,7 @@ impl Claim {
 }
 
 fn increment_below(counter: &AtomicU32, limit: u32) -> bool {
-    counter.fetch_update(SeqCst, SeqCst, |count| (count < limit).then_some(count + 1)).is_ok()
+    counter.try_update(SeqCst, SeqCst, |count| (count < limit).then_some(count + 1)).is_ok()
 }
 
 impl Admission {
@@ -160,7 +160,7 @@ impl Admission {
         }
         let limit = self.limit().unwrap_or(HAS_WAITERS);
         let one_more = |taken: u32| (taken & !HAS_WAITERS < limit).then_some(taken + 1);
-        if self.taken.fetch_update(SeqCst, SeqCst, one_more).is_ok() {
+        if self.taken.try_update(SeqCst, SeqCst, one_more).is_ok() {
             return Some(PlaceKind::Ordinary);
         }
         if claim.quota == Quota::Superuser && increment_below(&self.reserved_taken, self.reserved) {

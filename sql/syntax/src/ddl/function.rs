@@ -230,7 +230,10 @@ fn data_type(c: &mut Cursor<'_>) -> Result<DataType> {
         && c.take_token(&Token::Mod)
         && c.take(&["type"])
     {
-        return Ok(DataType::Custom(name, vec![crate::rewrite::OF_COLUMN.to_owned()]));
+        return Ok(DataType::Custom(
+            name,
+            vec![sqlparser::ast::TypeModifier::Identifier(crate::rewrite::OF_COLUMN.into())],
+        ));
     }
     c.at = start;
     c.part(|p| p.parse_data_type())

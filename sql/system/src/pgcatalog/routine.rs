@@ -282,7 +282,7 @@ pub(crate) fn builtin_definition(
     let definition = Definition {
         name: format!("{}.{}", quote_identifier(names.schema_of_proc(proc)?), quote_identifier(proc.name)),
         arguments,
-        result: Some(result).filter(|_| proc.kind != ProcKind::Procedure),
+        result: (proc.kind != ProcKind::Procedure).then_some(result),
         language: if let Some(Datum::Text(name)) = language { name } else { "internal" },
         options: format!("{}{parallel}{strict}{leakproof}", volatility(letter)),
         settings: String::new(),

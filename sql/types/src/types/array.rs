@@ -75,7 +75,7 @@ pub(super) fn input(io: &Io<'_>, element: Oid, typmod: i32, text: &str) -> Resul
 }
 
 /// `[l:u][n]=`: the dimensions in front of the braces.
-fn read_bounds(whole: &str, rest: &mut &str) -> Result<SmallVec<[ArrayDim; 1]>> {
+fn read_bounds(whole: &str, rest: &mut &str) -> Result<SmallVec<ArrayDim, 1>> {
     let mut dims = SmallVec::new();
     while let Some(inner) = rest.strip_prefix('[') {
         let (body, after) =
@@ -154,7 +154,7 @@ struct ArrayParser<'a> {
     rest: &'a str,
     delimiter: char,
     items: Vec<Option<String>>,
-    lengths: SmallVec<[i32; 1]>,
+    lengths: SmallVec<i32, 1>,
     /// The depth at which elements appear, once known.
     leaf: Option<usize>,
 }
@@ -411,7 +411,7 @@ pub(super) fn recv(io: &Io<'_>, element: Oid, bytes: &[u8]) -> Result<Datum> {
             ),
         ));
     }
-    let mut dims: SmallVec<[ArrayDim; 1]> = SmallVec::new();
+    let mut dims: SmallVec<ArrayDim, 1> = SmallVec::new();
     let mut total = 1i64;
     for _ in 0..count {
         let (len, lower) = (word(&mut rest)?, word(&mut rest)?);

@@ -107,14 +107,14 @@ pub struct Numeric {
     pub weight: i32,
     /// Decimal digits shown after the point.
     pub scale: u16,
-    pub digits: smallvec::SmallVec<[u16; 8]>,
+    pub digits: smallvec::SmallVec<u16, 8>,
 }
 
 impl Clone for Numeric {
     /// `SmallVec::clone` would push the digits one by one.
     #[inline]
     fn clone(&self) -> Numeric {
-        Numeric { digits: smallvec::SmallVec::from_slice(&self.digits), ..*self }
+        Numeric { digits: smallvec::SmallVec::from(self.digits.as_slice()), ..*self }
     }
 }
 
@@ -129,7 +129,7 @@ pub struct ArrayDim {
 pub struct ArrayValue {
     /// As `ArrayValue::element_for` returns it.
     pub element: Oid,
-    pub dims: smallvec::SmallVec<[ArrayDim; 1]>,
+    pub dims: smallvec::SmallVec<ArrayDim, 1>,
     pub items: Vec<Datum>,
 }
 

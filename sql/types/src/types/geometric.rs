@@ -90,7 +90,7 @@ impl Shape {
     pub fn of(ty: Oid, value: &Datum) -> Option<Shape> {
         let Datum::Bytes(bytes) = value else { return None };
         let doubles = |bytes: &[u8]| -> Vec<f64> {
-            bytes.chunks_exact(8).filter_map(|chunk| chunk.try_into().ok().map(f64::from_be_bytes)).collect()
+            bytes.as_chunks::<8>().0.iter().copied().map(f64::from_be_bytes).collect()
         };
         let points = |bytes: &[u8]| -> Option<Vec<Point>> {
             let (count, rest) = bytes.split_first_chunk::<4>()?;
@@ -234,7 +234,7 @@ fn beyond_range(text: &str) -> Option<SqlError> {
 }
 
 fn pairs(numbers: &[f64]) -> Vec<Point> {
-    numbers.chunks_exact(2).map(|pair| Point { x: pair[0], y: pair[1] }).collect()
+    numbers.as_chunks::<2>().0.iter().map(|&[x, y]| Point { x, y }).collect()
 }
 
 #[derive(Clone, Copy)]

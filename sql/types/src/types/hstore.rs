@@ -33,10 +33,10 @@ pub fn pairs(value: &Datum) -> Vec<Pair<&str>> {
     let Datum::Bytes(bytes) = value else { return vec![] };
     let texts = bytes.iter().position(|byte| *byte == 0).unwrap_or(bytes.len());
     let (texts, ends) = bytes.split_at(texts);
-    let ends = ends.get(5..).unwrap_or_default().chunks_exact(4);
+    let ends = ends.get(5..).unwrap_or_default().as_chunks::<4>().0.iter();
     let mut from = 0;
     let mut texts = ends.map(|end| {
-        let end = u32::from_be_bytes([end[0], end[1], end[2], end[3]]);
+        let end = u32::from_be_bytes(*end);
         let (start, to) = (from, (end >> 1) as usize);
         from = to;
         let text = texts.get(start..to).and_then(|text| std::str::from_utf8(text).ok());

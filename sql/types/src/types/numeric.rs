@@ -24,7 +24,7 @@ pub const DIGIT_WIDTH: i32 = 4;
 /// The base of a digit.
 pub const BASE: u32 = 10000;
 
-pub(crate) type Digits = SmallVec<[u16; 8]>;
+pub(crate) type Digits = SmallVec<u16, 8>;
 
 fn overflow() -> SqlError {
     SqlError::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, "value overflows numeric format")
@@ -343,7 +343,7 @@ fn from_decimal(negative: bool, whole: &str, fraction: &str, exponent: i32) -> R
     let scale = (fraction.len() as i64 - i64::from(exponent)).max(0);
     // Decimal exponent of the first digit of the joined string, plus one.
     let point = whole.len() as i64 + i64::from(exponent);
-    let joined: SmallVec<[u8; 64]> = whole.bytes().chain(fraction.bytes()).map(|b| b - b'0').collect();
+    let joined: SmallVec<u8, 64> = whole.bytes().chain(fraction.bytes()).map(|b| b - b'0').collect();
     let leading = joined.iter().take_while(|d| **d == 0).count();
     if leading == joined.len() {
         if scale > i64::from(MAX_SCALE) {

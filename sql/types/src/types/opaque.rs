@@ -286,7 +286,7 @@ impl<'b> ByteReader<'b> {
         let scale = u16::from_le_bytes(self.array()?);
         let count = self.u32()? as usize;
         let digits =
-            self.take(count * 2)?.chunks_exact(2).map(|d| u16::from_le_bytes([d[0], d[1]])).collect();
+            self.take(count * 2)?.as_chunks::<2>().0.iter().copied().map(u16::from_le_bytes).collect();
         Ok(Numeric { sign, weight, scale, digits })
     }
 
@@ -341,12 +341,8 @@ mod tests {
 
     #[test]
     fn values_come_back_as_they_went() {
-        let numeric = Numeric {
-            sign: NumericSign::Negative,
-            weight: 1,
-            scale: 3,
-            digits: smallvec::smallvec![12, 3400, 5000],
-        };
+        let numeric =
+            Numeric { sign: NumericSign::Negative, weight: 1, scale: 3, digits: [12, 3400, 5000].into() };
         let values = [
             Datum::Null,
             Datum::Numeric(numeric),

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use bench::paired::statement;
 use launcher::cluster::Cluster;
 use launcher::wire::Target;
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 
 use super::CLIENTS;

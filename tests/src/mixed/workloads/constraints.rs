@@ -1,6 +1,6 @@
 //! Concurrent transactions try to break a foreign key and an exclusion constraint.
 
-use rand::Rng;
+use rand::RngExt;
 
 use super::{Workload, commit_one_of, hot_key};
 use crate::mixed::clients::Client;

@@ -1,6 +1,6 @@
 //! Rows change while DDL builds and drops indexes and rewrites their table. Each index must match the table.
 
-use rand::Rng;
+use rand::RngExt;
 
 use super::{ROWS, Workload, commit_one_of, hot_key};
 use crate::mixed::clients::Client;

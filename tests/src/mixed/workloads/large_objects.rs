@@ -1,6 +1,6 @@
 //! Large objects and commit marks, which belong to no table. An object exists exactly if the mark of its transaction does.
 
-use rand::Rng;
+use rand::RngExt;
 
 use super::Workload;
 use crate::mixed::clients::Client;

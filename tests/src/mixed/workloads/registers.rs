@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 
-use rand::Rng;
+use rand::RngExt;
 
 use super::{ROWS, Workload};
 use crate::mixed::clients::Client;

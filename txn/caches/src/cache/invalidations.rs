@@ -87,7 +87,7 @@ impl Bounds {
 mod tests {
     use super::*;
     use rand::rngs::StdRng;
-    use rand::{Rng, SeedableRng};
+    use rand::{RngExt, SeedableRng};
 
     fn key(n: usize) -> Vec<u8> {
         n.to_be_bytes().to_vec()

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use cluster::driver::Change;
 use cluster::placement::Target;
 use cluster::{NodeId, ProposeError};
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use simulator::tasks::Runtime;
 use simulator::world::{MS, SECOND};

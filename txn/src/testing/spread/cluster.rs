@@ -50,7 +50,7 @@ pub(super) fn holds<T>(verdict: Verdict<T>) -> T {
 pub(super) fn request(message: &Message) -> Option<Kind> {
     let is_request =
         (message.envelope.kind(), message.envelope.service()) == (rpc::Kind::Request, rpc::Service::Txn);
-    let body = Some(message.envelope.body.clone()).filter(|_| is_request)?;
+    let body = is_request.then(|| message.envelope.body.clone())?;
     Request::decode(body).expect("a node has encoded it").kind
 }
 

@@ -11,7 +11,7 @@ use futures::future::{Either, join, join_all, select};
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use simulator::world::MS;
 
 use super::change_log::{self, Consumers};

@@ -3,7 +3,7 @@ use datafusion::arrow::array::{ArrayRef, BooleanArray, Int32Array, Int64Array, S
 use datafusion::arrow::datatypes::Field;
 use datafusion::scalar::ScalarValue;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::HashMap;
 use std::sync::Arc;
 

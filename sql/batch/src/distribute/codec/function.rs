@@ -20,7 +20,7 @@ impl Codec {
     pub(super) fn encode_function(&self, function: &ScalarUDF) -> DfResult<Function> {
         let kind = if let Some(source) = source_of(function) {
             let is_shown = self.env.scope.get().is_none_or(|scope| scope.shows_expr(&source.expr, &self.env));
-            let source = Some(source).filter(|_| is_shown).ok_or_else(|| missing("expression"))?;
+            let source = is_shown.then_some(source).ok_or_else(|| missing("expression"))?;
             Kind::Row(serde_json::to_vec(source).map_err(of_json)?.into())
         } else if let Some(oid) = vector::oid_of(function) {
             Kind::Vector(oid.0)

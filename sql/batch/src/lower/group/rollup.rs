@@ -26,7 +26,7 @@ impl Lowerer {
             }
             _ => return None,
         };
-        Some(Merge { function, is_count: name == "count" }).filter(|_| call.order_by.is_empty())
+        call.order_by.is_empty().then_some(Merge { function, is_count: name == "count" })
     }
 
     /// `finest` has the groups of all keys, and the results of the calls for them.

@@ -72,7 +72,7 @@ impl Binder<'_> {
     fn xml_namespaces(&mut self, items: &[&ast::Expr], args: &mut Vec<Expr>) -> Result<()> {
         args.push(Expr::constant(Datum::Int4((items.len() / 2) as i32), self.ty(Oid::INT4)));
         let mut prefixes = vec![];
-        for pair in items.chunks_exact(2) {
+        for pair in items.as_chunks::<2>().0 {
             let unnamed =
                 || SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, "DEFAULT namespace is not supported");
             let prefix = string(pair[0]).ok_or_else(unnamed)?;
@@ -93,7 +93,7 @@ impl Binder<'_> {
             _ => (TypeRef::of(Oid::NONE), &[][..]),
         };
         let (mut path, mut default, mut not_null) = (None, None, None);
-        for option in options.chunks_exact(2) {
+        for option in options.as_chunks::<2>().0 {
             let word = string(option[0]).unwrap_or_default();
             let is_repeated = match word {
                 "path" => path.replace(self.operand(option[1], Oid::TEXT)?).is_some(),

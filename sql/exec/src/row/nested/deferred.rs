@@ -18,7 +18,7 @@ use txn::KvBlock;
 const MIN_READ: usize = 32;
 const MIN_DROPPED: usize = 3;
 
-type Columns = SmallVec<[usize; 16]>;
+type Columns = SmallVec<usize, 16>;
 
 /// A key and its stored row.
 type Stored<'r> = (&'r [u8], &'r [u8]);
@@ -90,7 +90,7 @@ impl Search<'_, '_> {
         if self.may_skip_columns() {
             skipped = positions(read, &table.deferred.columns);
             defers = is_out_of_line(stored.1, &skipped);
-            skipped.extend_from_slice(&read.null_tested);
+            skipped.extend(&read.null_tested);
         }
         if !decode_without(read, &skipped, &self.view, stored, &self.over(row), values).await? {
             return Ok(None);

@@ -22,7 +22,7 @@ pub(super) struct FullJoin {
 struct RightSide {
     /// Each with whether it has matched.
     rows: VecDeque<(Tuple, bool)>,
-    buckets: FxHashMap<Vec<u8>, SmallVec<[usize; 2]>>,
+    buckets: FxHashMap<Vec<u8>, SmallVec<usize, 2>>,
 }
 
 impl FullJoin {

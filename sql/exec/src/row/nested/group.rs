@@ -194,12 +194,12 @@ impl GroupState {
         if !call.filter.as_ref().map_or(Ok(true), |filter| filter.passes(eval, &[]))? {
             return Ok(0);
         }
-        let (mut args, mut grown) = (SmallVec::<[Datum; 2]>::new(), 0);
+        let (mut args, mut grown) = (SmallVec::<Datum, 2>::new(), 0);
         for arg in &call.args {
             args.push(arg.eval(eval, &[])?);
         }
         if call.distinct {
-            let typed: SmallVec<[_; 2]> = call.types.iter().copied().zip(&args).collect();
+            let typed: SmallVec<_, 2> = call.types.iter().copied().zip(&args).collect();
             let mut key = vec![];
             row_key(&typed, &mut key)?;
             grown = size_of_val(&key) + key.len();

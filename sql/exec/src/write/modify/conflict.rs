@@ -48,7 +48,7 @@ impl ModifyExecutor<'_, '_> {
             return Err(deferrable_arbiter(self.cx, codec, &index.name));
         }
         let by_key = !self.codec().has_row_id() && handles(self.codec().table.primary_key);
-        let mut unique: SmallVec<[UniqueKey; 2]> =
+        let mut unique: SmallVec<UniqueKey, 2> =
             by_key.then(|| UniqueKey::Primary(key.clone())).into_iter().collect();
         for at in 0..self.codec().indexes.len() {
             let index = &self.codec().indexes[at];
@@ -138,9 +138,9 @@ impl ModifyExecutor<'_, '_> {
 
     /// The arbiter indexes of the current table; `None`: all of its unique indexes. A deferrable one cannot arbitrate, so it is left
     /// out if another one matches.
-    fn arbiters_here(&self, on_conflict: &ConflictPlan) -> Result<Option<SmallVec<[Oid; 2]>>> {
+    fn arbiters_here(&self, on_conflict: &ConflictPlan) -> Result<Option<SmallVec<Oid, 2>>> {
         let Some(all) = on_conflict.arbiters(&self.eval)? else { return Ok(None) };
-        let mut here: SmallVec<[Oid; 2]> =
+        let mut here: SmallVec<Oid, 2> =
             all.iter().map(|arbiter| self.arbiter_here(*arbiter)).collect::<Result<_>>()?;
         let indexes = &self.modify.codec.indexes;
         let is_deferrable =

@@ -108,7 +108,7 @@ fn members(
 ) -> Result<(Vec<Oid>, Vec<Datum>)> {
     let (mut kept, mut seen) = ((vec![], vec![]), FxHashSet::default());
     // An aggregate has the types of one pair.
-    let pairs = values.chunks_exact(2).zip(cx.args.chunks_exact(2).cycle());
+    let pairs = values.as_chunks::<2>().0.iter().zip(cx.args.as_chunks::<2>().0.iter().cycle());
     for (at, (pair, types)) in pairs.enumerate() {
         let key = match &pair[0] {
             Datum::Null if is_binary(cx) => return Err(invalid(null_key(2 * at))),

@@ -11,7 +11,7 @@ use crate::plan::partition_tree_read::in_child_table;
 use crate::table::{Bounds, IndexSource, KeyPart, KeyValues};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError};
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 use std::sync::Arc;
 
 /// A partitioned table of the partition tree, as one predicate sees it.
@@ -78,7 +78,7 @@ impl Level {
 
     /// In the order of their bounds.
     pub(super) fn partitions(&self, test: &Test, eval: &EvalContext<'_>) -> Result<Vec<Oid>> {
-        let known: SmallVec<[Known; 2]> = smallvec![Known::Nothing; self.key().len()];
+        let known: SmallVec<Known, 2> = std::iter::repeat_n(Known::Nothing, self.key().len()).collect();
         Ok(self.slots.partitions_of(&self.slots_of(test, &known, eval)?))
     }
 
@@ -107,7 +107,7 @@ impl Level {
                 sets.collect::<Result<Vec<_>>>().map(SlotSet::union)
             }
             Test::All(items) => {
-                let mut known: SmallVec<[Known; 2]> = known.into();
+                let mut known: SmallVec<Known, 2> = known.into();
                 if known.len() > 1 {
                     self.learn(test, &mut known, eval);
                 }

@@ -9,22 +9,22 @@ use crate::table::{Bounds, KeyRange, Partitions};
 use crate::types::{self, Datum};
 use crate::{Oid, Result};
 use rustc_hash::FxHashMap;
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 use std::cmp::Ordering;
 use std::ops::Range;
 use std::sync::Arc;
 
 /// Runs of slots: ascending, apart, none empty.
 #[derive(Clone, Debug, Default)]
-pub(super) struct SlotSet(SmallVec<[Range<usize>; 2]>);
+pub(super) struct SlotSet(SmallVec<Range<usize>, 2>);
 
 impl SlotSet {
     pub(super) fn of(run: Range<usize>) -> SlotSet {
-        SlotSet(if run.is_empty() { smallvec![] } else { smallvec![run] })
+        SlotSet(if run.is_empty() { SmallVec::new() } else { [run].into() })
     }
 
     pub(super) fn union(sets: impl IntoIterator<Item = SlotSet>) -> SlotSet {
-        let mut runs: SmallVec<[Range<usize>; 2]> = sets.into_iter().flat_map(|set| set.0).collect();
+        let mut runs: SmallVec<Range<usize>, 2> = sets.into_iter().flat_map(|set| set.0).collect();
         runs.sort_unstable_by_key(|run| run.start);
         runs.dedup_by(|next, run| {
             let touches = next.start <= run.end;
@@ -102,7 +102,7 @@ impl Slots {
     /// The partitions that take keys of some slots, in the order of their bounds.
     pub(super) fn partitions_of(&self, set: &SlotSet) -> Vec<Oid> {
         let slots = set.0.iter().cloned().flatten();
-        let mut places: SmallVec<[usize; 8]> = slots.filter_map(|slot| self.takers[slot]).collect();
+        let mut places: SmallVec<usize, 8> = slots.filter_map(|slot| self.takers[slot]).collect();
         places.sort_unstable();
         places.dedup();
         places.into_iter().map(|place| self.in_order[place]).collect()

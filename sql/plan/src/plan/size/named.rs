@@ -33,7 +33,7 @@ struct Naming<'n> {
     skipped: usize,
     is_known: bool,
     /// The numbers of the columns that have values.
-    bound: SmallVec<[i16; 4]>,
+    bound: SmallVec<i16, 4>,
 }
 
 impl Contents<'_> {
@@ -148,7 +148,7 @@ impl<'n> Naming<'n> {
         if self.is_unique(bounds.len() + usize::from(list.is_some())) && !bounds.iter().any(Bound::is_null) {
             return items / of.rows;
         }
-        let (mut known, mut assumed) = (SmallVec::<[Equality; 4]>::new(), 1.0);
+        let (mut known, mut assumed) = (SmallVec::<Equality, 4>::new(), 1.0);
         for (place, bound) in bounds.iter().enumerate() {
             match self.column(place) {
                 Some((number, column)) if bound.is_null() => {

@@ -106,7 +106,7 @@ impl BoxSearch {
                 }
             }
         }
-        Some(Term::from_slice(term))
+        Some(Term::from(term))
     }
 }
 
@@ -125,7 +125,7 @@ pub(super) fn bit(at: usize) -> u8 {
 }
 
 fn interleaved(coordinates: &[u32]) -> Term {
-    let mut term = Term::from_elem(0, 4 * coordinates.len());
+    let mut term = Term::from_iter(std::iter::repeat_n(0, 4 * coordinates.len()));
     for (axis, coordinate) in coordinates.iter().enumerate() {
         for place in (0..32).filter(|place: &usize| (*coordinate >> (31 - place)) & 1 == 1) {
             let at = place * coordinates.len() + axis;
@@ -237,7 +237,7 @@ mod tests {
         let mut next = None;
         for term in (0..4096_u128).rev().map(u128::to_be_bytes) {
             if search.accepts(&term) {
-                next = Some(Term::from_slice(&term));
+                next = Some(Term::from(&term));
             }
             assert_eq!(search.next_from(&term), next);
         }

@@ -172,7 +172,7 @@ impl Class {
             }
             Class::Lexemes => Vector::of(value)?.0.iter().for_each(|it| terms.add(of_lexeme(&it.word))),
             Class::Trigrams(ctype) => {
-                trigram::different(text(value)?, ctype).iter().for_each(|it| terms.add(Term::from_slice(it)));
+                trigram::different(text(value)?, ctype).iter().for_each(|it| terms.add(Term::from(it)));
             }
             Class::Pairs => {
                 for pair in hstore::pairs(value) {

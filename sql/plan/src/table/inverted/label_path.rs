@@ -10,7 +10,7 @@ pub(super) fn term_of(path: &str) -> Term {
 }
 
 fn of_labels<'p>(labels: impl Iterator<Item = &'p str>) -> Term {
-    labels.flat_map(|label| label.bytes().chain([b'.'])).take(MAX_BYTES).collect()
+    labels.flat_map(|label| label.bytes().chain(*b".")).take(MAX_BYTES).collect()
 }
 
 /// What a function checks, by its internal name.
@@ -35,7 +35,7 @@ pub(super) fn search(column: u8, operator: Operator, operand: &str) -> Search {
         Operator::Contains => {
             let ends =
                 (0..=term.len()).filter(|end| *end == 0 || *end == term.len() || term[end - 1] == b'.');
-            Search::any(ends.map(|end| Search::Term(column, Term::from_slice(&term[..end]))))
+            Search::any(ends.map(|end| Search::Term(column, Term::from(&term[..end]))))
         }
         Operator::Matches => below(of_labels(operand.split_terminator('.').take_while(is_literal))),
         _ => below(term),

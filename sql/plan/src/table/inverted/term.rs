@@ -13,7 +13,7 @@
 
 use smallvec::SmallVec;
 
-pub(crate) type Term = SmallVec<[u8; 24]>;
+pub(crate) type Term = SmallVec<u8, 24>;
 
 /// Bytes of a lexeme that are in its term.
 pub(super) const LEXEME_PREFIX_BYTES: usize = 16;
@@ -47,7 +47,7 @@ impl Hashed {
     }
 
     pub(super) fn term(self) -> Term {
-        Term::from_slice(&self.0.to_be_bytes())
+        Term::from(&self.0.to_be_bytes())
     }
 }
 
@@ -57,9 +57,9 @@ pub(super) fn of_key(key: &str) -> Term {
 
 pub(super) fn of_lexeme(word: &str) -> Term {
     let word = word.as_bytes();
-    let mut term = Term::from_slice(&word[..word.len().min(LEXEME_PREFIX_BYTES)]);
+    let mut term = Term::from(&word[..word.len().min(LEXEME_PREFIX_BYTES)]);
     if word.len() > LEXEME_PREFIX_BYTES {
-        term.extend_from_slice(&Hashed::EMPTY.and(Tag::Text, word).term());
+        term.extend_from_slice_copy(&Hashed::EMPTY.and(Tag::Text, word).term());
     }
     term
 }

@@ -54,5 +54,5 @@ pub(super) fn alike(column: u8, ctype: Ctype, text: &str, threshold: f64) -> Sea
 }
 
 fn each(column: u8, trigrams: Vec<Trigram>) -> impl Iterator<Item = Search> {
-    trigrams.into_iter().map(move |trigram| Search::Term(column, Term::from_slice(&trigram)))
+    trigrams.into_iter().map(move |trigram| Search::Term(column, Term::from(&trigram)))
 }

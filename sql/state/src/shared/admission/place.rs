@@ -123,7 +123,7 @@ impl Place {
     }
 
     fn give_up(&self, next: u8) {
-        let was = self.state.fetch_update(SeqCst, SeqCst, |state| kind_of(state).map(|_| next));
+        let was = self.state.try_update(SeqCst, SeqCst, |state| kind_of(state).map(|_| next));
         if let (Ok(was), Some((admission, _))) = (was, self.member.get()) {
             admission.release(kind_of(was));
         }

@@ -72,8 +72,7 @@ impl Timing {
 
     pub(super) fn add_squares(&self, more: f64) {
         // The closure always returns a value, so the update cannot fail.
-        let _ =
-            self.squares.fetch_update(Relaxed, Relaxed, |sum| Some((f64::from_bits(sum) + more).to_bits()));
+        let _ = self.squares.try_update(Relaxed, Relaxed, |sum| Some((f64::from_bits(sum) + more).to_bits()));
     }
 }
 

@@ -114,7 +114,7 @@ impl<'a> Printer<'a> {
 
     /// `items` alternates names and values.
     fn xml_items(&mut self, start: &str, items: &'a [Expr]) {
-        for (at, pair) in items.chunks_exact(2).enumerate() {
+        for (at, pair) in items.as_chunks::<2>().0.iter().enumerate() {
             self.enclosed(
                 if at > 0 { ", " } else { start },
                 &pair[1],

@@ -370,7 +370,7 @@ fn add_magnitudes(a: &Numeric, b: &Numeric) -> (i32, Digits) {
     }
     let weight = a.weight.max(b.weight) + 1;
     let low = lowest_exponent(a).min(lowest_exponent(b));
-    let mut digits = Digits::from_elem(0, (weight - low + 1) as usize);
+    let mut digits = Digits::from_iter(std::iter::repeat_n(0, (weight - low + 1) as usize));
     let mut carry = 0;
     for exponent in low..=weight {
         let sum = digit_at(a, exponent) + digit_at(b, exponent) + carry;
@@ -387,7 +387,7 @@ fn subtract_magnitudes(a: &Numeric, b: &Numeric) -> (i32, Digits) {
     }
     let weight = a.weight;
     let low = lowest_exponent(a).min(lowest_exponent(b));
-    let mut digits = Digits::from_elem(0, (weight - low + 1) as usize);
+    let mut digits = Digits::from_iter(std::iter::repeat_n(0, (weight - low + 1) as usize));
     let mut borrow = 0;
     for exponent in low..=weight {
         let mut difference = digit_at(a, exponent) - digit_at(b, exponent) - borrow;
@@ -430,7 +430,7 @@ fn long_division(dividend: &[u16], divisor: &[u16]) -> Digits {
     let n = divisor.len();
     let v = scale(divisor, n);
     let mut u = scale(dividend, dividend.len() + 1);
-    let mut quotient = Digits::from_elem(0, dividend.len());
+    let mut quotient = Digits::from_iter(std::iter::repeat_n(0, dividend.len()));
     if dividend.len() < n {
         return quotient;
     }

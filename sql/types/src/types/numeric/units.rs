@@ -122,7 +122,7 @@ impl Numeric {
             sign: if count < 0 { NumericSign::Negative } else { NumericSign::Positive },
             weight: (all.len() - first) as i32 - 1 - i32::from(fraction),
             scale: scale.into(),
-            digits: Digits::from_slice(&all[first..end]),
+            digits: Digits::from(&all[first..end]),
         }
     }
 }
