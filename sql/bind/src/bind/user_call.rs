@@ -9,7 +9,7 @@ use super::walk::has_subquery;
 use super::{Binder, ParamTypes, neutrally};
 use crate::catalog::stored_text::stored_functions;
 use crate::catalog::{CatalogSnapshot, FunctionArg, FunctionDescriptor};
-use crate::ir::{Expr, ExprKind, Offset, rewrite};
+use crate::ir::{CastKind, Expr, ExprKind, Offset, rewrite};
 use crate::privilege::object::require_schema;
 use crate::registry::CastContext;
 use crate::types::TypeRef;
@@ -299,7 +299,9 @@ impl<'a> Binder<'a> {
             return Ok(value);
         }
         let value = self.coerce(value, base.oid, CastContext::Implicit)?;
-        if base.oid == ty.oid || self.is_column_of(&value, ty.oid) {
+        let is_checked =
+            matches!(value.kind, ExprKind::Cast { kind: CastKind::Domain(own), .. } if own == ty.oid);
+        if base.oid == ty.oid || is_checked || self.is_column_of(&value, ty.oid) {
             return Ok(value);
         }
         let value = self.in_domain(self.apply_typmod(value, base, false), ty);

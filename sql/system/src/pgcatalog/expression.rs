@@ -590,7 +590,7 @@ impl<'a> Printer<'a> {
             }
         }
         let ty = match kind {
-            CastKind::Domain(domain) if explicit => self.names.format_type(domain, -1),
+            CastKind::Domain(domain) if explicit || implicit => self.names.format_type(domain, -1),
             _ => self.names.format_type(expr.ty.oid, expr.ty.typmod),
         };
         self.out.push_str(&format!("::{ty}"));
