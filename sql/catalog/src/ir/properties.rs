@@ -165,7 +165,8 @@ impl Properties {
                 self.may_fail = true;
             }
             ExprKind::Cast { kind, .. } => self.may_fail |= *kind != CastKind::Relabel,
-            ExprKind::Case { .. } | ExprKind::Subquery(_) => self.may_fail = true,
+            ExprKind::ArrayOp { operator, .. } => self.may_fail = self.may_fail || !is_comparison(*operator),
+            ExprKind::Case { .. } | ExprKind::Subquery(_) | ExprKind::Window(_) => self.may_fail = true,
             ExprKind::Session(_) => self.is_stable = true,
             _ => {}
         }
