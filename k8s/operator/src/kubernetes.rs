@@ -27,10 +27,6 @@ impl Client {
             }
         }
         #[expect(deprecated, reason = "ring is the project's one provider (deny.toml)")]
-        #[expect(
-            deprecated,
-            reason = "ring has no post-quantum key exchange, but it is the one provider that we build"
-        )]
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let tls = TlsConfig::builder().root_certs(roots.into()).unversioned_rustls_crypto_provider(provider);
         let config = ureq::Agent::config_builder()

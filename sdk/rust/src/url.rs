@@ -78,10 +78,6 @@ impl Url {
             deprecated,
             reason = "the server uses ring too, and `Options::tls` takes any other provider"
         )]
-        #[expect(
-            deprecated,
-            reason = "ring has no post-quantum key exchange, but it is the one provider that we build"
-        )]
         let builder = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
         let builder = builder.with_safe_default_protocol_versions().map_err(|error| failed(&error))?;
         Ok(builder.with_root_certificates(roots).with_no_client_auth())
