@@ -59,7 +59,7 @@ pub use link::{Link, Rejection};
 pub use request::{LostRange, MAX_RANGE_NOTES, Operator, RangeNote, Status};
 pub use rotation::{BlockingNode, CredentialStatus, RotationRequest};
 pub use stream::MaybeTlsStream;
-pub use tls::crypto_provider;
+pub use tls::{crypto_provider, new_tls_key};
 pub use verifier::ServerVerifier;
 pub use wire::Encoding;
 

@@ -132,7 +132,9 @@ pub fn make(data_dir: &Path) -> io::Result<()> {
     fs::create_dir_all(certificate.parent().unwrap_or(data_dir))?;
     let mut names = vec!["localhost".to_owned(), "127.0.0.1".to_owned(), "::1".to_owned()];
     names.extend(crate::os::host_name());
-    let made = rcgen::generate_simple_self_signed(names).map_err(io::Error::other)?;
-    replace_file(&RealVfs, &key, made.signing_key.serialize_pem().as_bytes()).map_err(io::Error::other)?;
-    fs::write(&certificate, made.cert.pem())
+    let pair = cluster::net::new_tls_key().map_err(io::Error::other)?;
+    let made = rcgen::CertificateParams::new(names).and_then(|params| params.self_signed(&pair));
+    let made = made.map_err(io::Error::other)?;
+    replace_file(&RealVfs, &key, pair.serialize_pem().as_bytes()).map_err(io::Error::other)?;
+    fs::write(&certificate, made.pem())
 }

@@ -119,8 +119,7 @@ impl Credentials {
             self.successor_after(RotationStep::Sign).map_or(&self.authority_key, |new| &new.authority_key);
         let issue = || -> Result<Credentials, rcgen::Error> {
             let issuer = Issuer::new(authority(cluster), KeyPair::from_pem(signer)?);
-            let (key, mut params) =
-                (KeyPair::generate()?, CertificateParams::new([name(node), ANY_NODE.into()])?);
+            let (key, mut params) = (new_tls_key()?, CertificateParams::new([name(node), ANY_NODE.into()])?);
             params.distinguished_name.push(DnType::CommonName, name(node));
             params.not_after = expiry.map_or(params.not_after, Into::into);
             let certificate = params.signed_by(&key, &issuer)?.pem();
@@ -155,7 +154,7 @@ impl Credentials {
 
 /// Its certificate and its key.
 pub(super) fn new_authority(cluster: ClusterId) -> io::Result<(String, String)> {
-    let key = KeyPair::generate().map_err(io::Error::other)?;
+    let key = new_tls_key().map_err(io::Error::other)?;
     Ok((authority(cluster).self_signed(&key).map_err(io::Error::other)?.pem(), key.serialize_pem()))
 }
 
@@ -231,6 +230,11 @@ pub(super) fn guest_end() -> io::Result<TlsConnector> {
         .with_custom_certificate_verifier(Arc::new(verifier))
         .with_no_client_auth();
     Ok(Arc::new(config).into())
+}
+
+/// P-256. `rcgen` would choose P-384, whose handshakes take several times as long.
+pub fn new_tls_key() -> Result<KeyPair, rcgen::Error> {
+    KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)
 }
 
 /// The algorithms of every TLS connection of a node.
