@@ -76,6 +76,7 @@ pub fn described(create: &CreateIndex, cx: &mut ExecContext<'_>) -> Result<Index
 
 fn method_of(create: &CreateIndex, cx: &ExecContext<'_>) -> Result<AccessMethod> {
     let method = match &create.using {
+        Some(sqlparser::ast::IndexType::Custom(name)) => access_method(cx, &fold(name))?,
         Some(using) => access_method(cx, &using.to_string().to_lowercase())?,
         None => AccessMethod::Btree,
     };
