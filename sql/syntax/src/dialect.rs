@@ -144,7 +144,7 @@ impl Dialect for PhantomDialect {
         }
     }
 
-    // `form` rejects the reserved words that begin no function, as `current_user` does.
+    // A reserved word may begin a function, as `current_user` does.
     fn is_table_factor(&self, _: &Keyword, _: &mut Parser) -> bool {
         true
     }

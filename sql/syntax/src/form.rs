@@ -112,7 +112,15 @@ impl Form<'_> {
             },
             "extract" | "position" if called => self.commas(open).first().copied(),
             "variadic" => self.after_variadic(at),
-            "distinct" if at > 0 && self.word(at - 1) == "select" && self.word(at + 1) == "from" => {
+            "distinct" if at > 0 && self.word(at - 1) == "select" && self.ends_select_list(at + 1) => {
+                Some(at + 1)
+            }
+            "table"
+                if matches!(
+                    self.tokens.get(at + 1).map(|t| &t.token),
+                    Some(Token::SingleQuotedString(_))
+                ) =>
+            {
                 Some(at + 1)
             }
             "all" if at > 1 && self.word(at - 1) == "by" && self.word(at - 2) == "group" => {
@@ -228,6 +236,27 @@ impl Form<'_> {
         }
         let last = rows + 1;
         (!matches!(self.word(last), "only" | "with")).then_some(last)
+    }
+
+    fn ends_select_list(&self, at: usize) -> bool {
+        const CLAUSES: [&str; 14] = [
+            "into",
+            "from",
+            "where",
+            "group",
+            "having",
+            "window",
+            "order",
+            "limit",
+            "offset",
+            "fetch",
+            "for",
+            "union",
+            "intersect",
+            "except",
+        ];
+        self.tokens.get(at).is_none_or(|t| matches!(t.token, Token::RParen | Token::SemiColon))
+            || CLAUSES.contains(&self.word(at))
     }
 
     /// A reserved word where a table's name belongs.
