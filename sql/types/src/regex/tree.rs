@@ -271,6 +271,19 @@ impl Node {
                 }
                 out.push(')');
             }
+            // The crate would try every way to split a text among the rounds of `(x+)+`. Only the last round is captured, so
+            // `x*?(x+)` has the same matches.
+            Node::Repeat { node: group, min: min @ (0 | 1), max: None, greediness: Greediness::Greedy }
+                if let Node::Group(_, inner) = &**group
+                    && let Node::Repeat { node, min: 0 | 1, max: None, .. } = &**inner
+                    && !node.has_groups() =>
+            {
+                out.push_str("(?:(?:");
+                node.write(out);
+                out.push_str(")*?");
+                group.write(out);
+                out.push_str(if *min == 0 { ")?" } else { ")" });
+            }
             Node::Repeat { node, min, max, greediness } => {
                 out.push_str("(?:");
                 node.write(out);
