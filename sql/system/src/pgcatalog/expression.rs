@@ -570,6 +570,9 @@ impl<'a> Printer<'a> {
             {
                 inner
             }
+            (_, CastKind::Domain(domain)) if explicit => {
+                without_modifier(arg, self.names.catalog.base_type(TypeRef::of(domain)))
+            }
             _ => arg,
         };
         match &arg.kind {
@@ -813,5 +816,17 @@ fn is_simple(expr: &Expr, parent: &Expr, first: bool) -> bool {
         ExprKind::Cast { arg, .. } => is_simple(arg, expr, true),
         ExprKind::ArrayOp { .. } | ExprKind::RowCompare { .. } | ExprKind::Collate { .. } => false,
         _ => true,
+    }
+}
+
+/// The operand of a cast to a domain, without the cast to a base type with a modifier, which that one implies.
+fn without_modifier(arg: &Expr, base: TypeRef) -> &Expr {
+    let ExprKind::Cast { kind: CastKind::Length, arg: value, .. } = &arg.kind else { return arg };
+    if (arg.ty.oid, arg.ty.typmod) != (base.oid, base.typmod) {
+        return arg;
+    }
+    match &value.kind {
+        ExprKind::Cast { kind: CastKind::Relabel, arg: inner, .. } if inner.ty.oid != Oid::UNKNOWN => inner,
+        _ => value,
     }
 }
