@@ -9,9 +9,13 @@ trap 'rm -rf "$work"' EXIT
 cd "$work"
 "$python" -m pip download -q --disable-pip-version-check --no-deps --no-binary :all: --no-build-isolation "$(grep ^pgvector "$here/requirements.txt")"
 tar -xf pgvector-*.tar.gz --strip-components 1
+# The source archive lacks these two files.
+touch tests/__init__.py
+echo "import numpy" > tests/conftest.py
 # pg8000 reads no environment variables, so the URLs get the address.
 for client in psycopg psycopg2 asyncpg django sqlalchemy; do
-    sed "s|localhost/|$address/|" "tests/test_$client.py" > "test_$client.py"
+    sed -i "s|localhost/|$address/|" "tests/test_$client.py"
+    set -- "$@" "tests/test_$client.py"
 done
 psql -X -q -c 'CREATE DATABASE pgvector_python_test' -c '\c pgvector_python_test' -c 'CREATE EXTENSION vector'
-USER=$PGUSER "$python" -m pytest -q "$@" test_*.py
+USER=$PGUSER "$python" -m pytest -q "$@"
