@@ -18,8 +18,8 @@ TOLERANCE = 1.03
 RUNS = 3
 # Only what these two call is counted: all work of sessions, and appending and applying the log. Under Callgrind, timers take
 # as much again, and their share depends on the machine's load.
-SESSION = "<sql_heap::account::Charged<F> as core::future::future::Future>::poll"
-RAFT = "cluster::driver::Driver<W>::advance"
+SESSION = "<sql_heap::account::Charged<.*> as core::future::future::Future>::poll"
+RAFT = "<cluster::driver::Driver<.*>>::next_step"
 SCHEMA = """
 CREATE TABLE account (id int PRIMARY KEY, branch int, balance int, name text, doc jsonb) WITH (autovacuum_enabled = off);
 INSERT INTO account SELECT n, n % 100, 0, 'name ' || n, jsonb_build_object('n', n) FROM generate_series(1, 2000) n;
@@ -95,9 +95,10 @@ def instructions(cluster: Cluster, workload: Workload) -> int:
     counts = inclusive_counts(dump.read_text())
     dump.unlink()
     roots = [SESSION] if workload.script.startswith("SELECT") else [SESSION, RAFT]
-    if missing := [root for root in roots if not counts[root]]:
+    totals = {root: sum(count for name, count in counts.items() if re.fullmatch(root, name)) for root in roots}
+    if missing := [root for root in roots if not totals[root]]:
         raise SystemExit(f"the profile has no call of {missing[0]}: it was renamed or inlined")
-    return sum(counts[root] for root in roots) // workload.operations
+    return sum(totals.values()) // workload.operations
 
 
 def main() -> None:
