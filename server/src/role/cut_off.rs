@@ -1,7 +1,7 @@
 //! A gateway that has lost its epoch and reaches no leader goes on serving the sessions that accept staleness, until its snapshot is
 //! too old for all of them. They come and go by migration, as between two leases.
 
-use super::services::Services;
+use super::services::{DRAIN, Services, until};
 use super::{Role, Serving};
 use crate::spread::MetaLeaderClient;
 use std::sync::Arc;
@@ -35,8 +35,14 @@ impl Role {
                 tokio::time::sleep(RENEW_INTERVAL).await;
             }
         };
+        // A session migrates between two statements, so a stale read that is running has to finish first.
+        let drain = async {
+            ended.sessions.wake_all();
+            until(DRAIN, || ended.is_vacant()).await;
+            ended.end_sessions().await;
+        };
         tokio::select! {
-            _ = futures::future::join(renew, ended.end_sessions()) => {}
+            _ = futures::future::join(renew, drain) => {}
             _ = serving.wait_for(|serving| !is_vacant(serving)) => {}
             () = self.closes() => {}
         }

@@ -81,6 +81,21 @@ async fn sessions_that_accept_staleness_go_on_through_a_partition_and_no_others(
 }
 
 #[tokio::test]
+async fn a_stale_read_that_is_running_when_the_epoch_ends_gives_its_rows() {
+    let (mut nodes, reader, _) = reader_in_us("5min").await;
+    // Much longer than the pause between two attempts, so that one is nearly always running.
+    let long = "SELECT count(DISTINCT md5(n::text)) FROM t, generate_series(1, 200000) n";
+    assert_eq!(value(&reader, long).await, "200000");
+    [1, 2].into_iter().for_each(|id| nodes.kill(id));
+    let is_cut_off = async || {
+        let is_logged = nodes.running[&3].log().contains(CUT_OFF);
+        assert_eq!(value(&reader, long).await, "200000");
+        is_logged.then_some(())
+    };
+    comes("the end of the epoch", is_cut_off).await;
+}
+
+#[tokio::test]
 async fn a_gateway_without_a_leader_stops_when_its_snapshot_is_too_old() {
     let (mut nodes, reader, _) = reader_in_us("20s").await;
     [1, 2].into_iter().for_each(|id| nodes.kill(id));
