@@ -140,8 +140,8 @@ impl Live {
 
     /// Announces the run and goes back to its beginning; `false`: it will not be remembered.
     fn announce(&mut self, run: &mut Run) -> Result<bool> {
-        let watch =
-            Watch::begin(&self.db.participant, &run.prefix, self.place.rest(&run.from), self.place.direction);
+        let (known, rest) = (&self.db.participant.tombstones, self.place.rest(&run.from));
+        let watch = Watch::begin(known, &run.prefix, rest, self.place.direction);
         // List the large transactions before taking the snapshot: one that is resolved in between is then in the data space.
         let unresolved = self.db.participant.large.unresolved(Ts::MAX);
         if unresolved.iter().any(|large| large.touches(&self.place.span)) {

@@ -13,7 +13,6 @@
 
 pub(crate) mod highwater;
 pub(crate) mod inflight;
-pub(crate) mod tombstones;
 
 use bytes::Buf;
 use std::sync::Arc;
@@ -41,7 +40,7 @@ use highwater::HighWater;
 use inflight::{CommitSlot, InFlight};
 use scan_cache::ScanCache;
 use tombstones::TombstoneSpans;
-pub(crate) use txn_caches::{cache, changes, ends, scan_cache};
+pub(crate) use txn_caches::{cache, changes, ends, scan_cache, tombstones};
 
 /// Batches with more operations than this refresh the row cache but do not fill it.
 const CACHED_BATCH: usize = 256;
@@ -57,7 +56,7 @@ pub struct Participant {
     pub(crate) cache: RowCache,
     pub(crate) scan_cache: ScanCache,
     pub(crate) changes: Changes,
-    pub(crate) tombstones: TombstoneSpans,
+    pub(crate) tombstones: Arc<TombstoneSpans>,
     pub(crate) ends: Ends,
     /// When rows of each index were deleted last, or went to other keys.
     pub(crate) breaks: Changes,
@@ -86,7 +85,7 @@ impl Participant {
             cache: RowCache::new(limits.cache_bytes),
             scan_cache: ScanCache::new(limits.scan_cache_bytes),
             changes: Changes::default(),
-            tombstones: TombstoneSpans::new(),
+            tombstones: Arc::default(),
             ends: Ends::default(),
             breaks: Changes::default(),
             locks: LockTable::default(),

@@ -12,7 +12,7 @@
 //!    closed its timestamp for a span and must see the commit finds no tombstone span over it.
 //!
 //! Large transactions bring their versions late: `cut` accounts for them when they commit, and a reader that finds one that is
-//! committed and not resolved does not announce anything (`crate::live`).
+//! committed and not resolved does not announce anything.
 //!
 //! Neighbours are joined when they are of like size, so a queue of any length has a few spans, and those that end at
 //! its present head are young only where they are small: readers at slightly older snapshots cross the others.
@@ -26,14 +26,12 @@ use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 use storage::Ts;
 use storage::engine::{Direction, Span};
-
-use crate::Participant;
-use crate::key::{self, Padded};
+use txn_keys::{self as key, Padded};
 
 const SHARDS: usize = 64;
 
 /// Tombstones in a row that are worth being remembered: a search costs as much as stepping over these.
-pub(crate) const WORTH: u64 = 32;
+pub const WORTH: u64 = 32;
 
 /// Spans kept of one index; the smallest one makes room.
 const MAX: usize = 1024;
@@ -68,18 +66,20 @@ struct Watched {
     span: Span,
 }
 
-pub(crate) struct TombstoneSpans {
+pub struct TombstoneSpans {
     shards: Box<[Padded<Shard>]>,
 }
 
-impl TombstoneSpans {
-    pub(crate) fn new() -> TombstoneSpans {
+impl Default for TombstoneSpans {
+    fn default() -> TombstoneSpans {
         TombstoneSpans { shards: key::shards(SHARDS) }
     }
+}
 
+impl TombstoneSpans {
     /// Where a reader at `ts` has to look that comes to `from`: in ascending direction the first bound at or behind it,
     /// in descending direction the last one at or before it. `None`: right there.
-    pub(crate) fn behind(&self, prefix: &[u8], from: &[u8], direction: Direction, ts: Ts) -> Option<Vec<u8>> {
+    pub fn behind(&self, prefix: &[u8], from: &[u8], direction: Direction, ts: Ts) -> Option<Vec<u8>> {
         let shard = self.shard(prefix);
         if shard.indexes.load(SeqCst) == 0 {
             return None;
@@ -103,7 +103,7 @@ impl TombstoneSpans {
     }
 
     /// A version of `key` has been applied; the caller has the engine's change behind it.
-    pub(crate) fn note(&self, prefix: &[u8], key: &[u8]) {
+    pub fn note(&self, prefix: &[u8], key: &[u8]) {
         let shard = self.shard(prefix);
         if shard.indexes.load(SeqCst) == 0 {
             return;
@@ -119,7 +119,7 @@ impl TombstoneSpans {
     }
 
     /// Anything may live in these spans from now on.
-    pub(crate) fn cut(&self, spans: &[Span]) {
+    pub fn cut(&self, spans: &[Span]) {
         fence(SeqCst);
         for Padded(shard) in &self.shards {
             if shard.indexes.load(SeqCst) == 0 {
@@ -245,13 +245,13 @@ fn last_up_to<'s>(
 }
 
 /// The bound just behind a key: no key begins with another one.
-pub(crate) fn behind(key: &[u8]) -> Vec<u8> {
+pub fn behind(key: &[u8]) -> Vec<u8> {
     [key, &[0]].concat()
 }
 
 /// The announcement of a reader that crosses tombstones; dropped, it is taken back.
-pub(crate) struct Watch {
-    participant: Arc<Participant>,
+pub struct Watch {
+    spans: Arc<TombstoneSpans>,
     prefix: Vec<u8>,
     id: u64,
 }
@@ -259,13 +259,8 @@ pub(crate) struct Watch {
 impl Watch {
     /// Announces a reader of the index `prefix` that goes through `span`, whose bounds are not empty. Its engine
     /// snapshot has to be taken afterwards.
-    pub(crate) fn begin(
-        participant: &Arc<Participant>,
-        prefix: &[u8],
-        span: Span,
-        direction: Direction,
-    ) -> Watch {
-        let shard = participant.tombstones.shard(prefix);
+    pub fn begin(spans: &Arc<TombstoneSpans>, prefix: &[u8], span: Span, direction: Direction) -> Watch {
+        let shard = spans.shard(prefix);
         let id = {
             let mut map = shard.map.lock();
             let index = map.entry(prefix.to_vec()).or_default();
@@ -277,12 +272,12 @@ impl Watch {
         };
         // Against the one in `Participant::on_applied`: one side sees the other.
         fence(SeqCst);
-        Watch { participant: participant.clone(), prefix: prefix.to_vec(), id }
+        Watch { spans: spans.clone(), prefix: prefix.to_vec(), id }
     }
 
     /// The reader has crossed `span` and stepped over so many keys: no row at `since`, no version above it.
-    pub(crate) fn found(self, span: Span, since: Ts, keys: u64) {
-        let shard = self.participant.tombstones.shard(&self.prefix);
+    pub fn found(self, span: Span, since: Ts, keys: u64) {
+        let shard = self.spans.shard(&self.prefix);
         let mut map = shard.map.lock();
         let Some(index) = map.get_mut(&self.prefix) else { return };
         let Some(watched) = index.watched.iter().find(|watched| watched.id == self.id) else { return };
@@ -296,7 +291,7 @@ impl Watch {
 
 impl Drop for Watch {
     fn drop(&mut self) {
-        let shard = self.participant.tombstones.shard(&self.prefix);
+        let shard = self.spans.shard(&self.prefix);
         let mut map = shard.map.lock();
         if let Some(index) = map.get_mut(&self.prefix) {
             index.watched.retain(|watched| watched.id != self.id);
