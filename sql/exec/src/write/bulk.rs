@@ -244,6 +244,9 @@ impl BulkRows {
 
     /// Shows the rows that were written to the exclusion constraints.
     async fn first_excluded(&mut self, cx: &mut ExecContext<'_>) -> Result<Option<Taken>> {
+        if !self.watched.is_empty() {
+            self.load.settle().await.map_err(txn_error)?;
+        }
         for (table, key, mark) in std::mem::take(&mut self.watched) {
             cx.cancel.check()?;
             if let Some(error) = exclusion::admit_written(cx, &self.tables[table].codec, &key).await? {
