@@ -144,7 +144,10 @@ impl Session {
         let at = self.txn.find_savepoint(name)?;
         // READ ONLY ends with the savepoint in which it was set.
         let modes = self.txn.savepoints[at].modes;
-        self.txn.savepoints.truncate(at);
+        let outermost = self.txn.savepoints.drain(at..).find_map(|savepoint| savepoint.txn_savepoint);
+        if let (Some(handle), Some(savepoint)) = (&mut self.txn.handle, outermost) {
+            handle.release(savepoint)?;
+        }
         self.portals.lift_to(at);
         if self.txn.modes.read_only && !modes.read_only {
             self.txn.modes.read_only = false;
