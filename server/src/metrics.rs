@@ -146,6 +146,11 @@ fn sessions_and_transactions(page: &mut Page, role: &Role, services: &Services) 
         total.spilled_bytes,
     );
     page.counter(
+        "phantomdb_txn_in_place_bytes",
+        "Bytes of loads into new storage, which were written only once",
+        total.in_place_bytes,
+    );
+    page.counter(
         "phantomdb_row_cache_misses",
         "Rows that were not in the row cache and were read from the engine",
         total.cache_misses,

@@ -8,6 +8,7 @@ mod follower;
 mod full_disk;
 mod latencies;
 mod layers;
+mod loads;
 mod lost_notifications;
 mod node_memory;
 mod out_of_line;

@@ -5,6 +5,9 @@
 //! Others may want the same keys: `Load::bulk_lock` keeps them off before the look for duplicates. For everybody, the transaction
 //! itself included, these are the same spilled writes as those of a buffer that ran over (`large`).
 //!
+//! If the transaction has made the storage itself, the large indexes that come in key order skip the spill area (`large::in_place`).
+//! Files of other input would overlap. The move out of the spill area merges those.
+//!
 //! A transaction that is aborted while a run is being written: the run checks whether its spill area
 //! still counts, and proposes its files in the same step (`Large::unless_ended`). The removal of the spill area is proposed after that.
 
@@ -16,13 +19,13 @@ use tokio::task::JoinHandle;
 use crate::buffer::run::{Run, RunWrite};
 use crate::buffer::{Expect, Position};
 use crate::db::off_thread;
-use crate::key::{check_prefix_free, index_prefix};
+use crate::key::{check_prefix_free, index_prefix, span_of_prefix};
 use crate::large::bulk_locks::BulkLock;
 use crate::large::files::Files;
 use crate::large::spill_area::{Kind, Layout};
 use crate::large::{Large, spill, spill_area};
 use crate::memory::Share;
-use crate::{Error, Key, LockMode, Result, Transaction, TxnDb, WaitPolicy};
+use crate::{Error, Key, LockMode, Result, Span, Transaction, TxnDb, WaitPolicy};
 
 /// Bytes of a run that goes through the write buffer if it is the only one.
 const FEW_BYTES: usize = 4 << 20;
@@ -34,6 +37,11 @@ const FIRST_RUN: usize = 8 << 20;
 /// The files of input in key order do not overlap, so its runs grow only to this fraction of what has been written. Short runs
 /// reuse their memory, and the statement waits less for the last one.
 const ORDERED_RUN_DIVISOR: usize = 16;
+
+/// A file that is written in place stays as it is, so it must not be small: its index has this fraction of a run or more,
+const IN_PLACE_DIVISOR: usize = 4;
+/// and so many bytes.
+const MIN_IN_PLACE_BYTES: usize = 1 << 20;
 
 /// Bytes that a run grows by before the account of open transactions is notified of it.
 const STEP: usize = 64 << 10;
@@ -141,6 +149,10 @@ impl Load {
 
     /// Writes the run, which is sorted and holds no key twice, in the background.
     pub async fn write(&mut self, txn: &mut Transaction) -> Result<()> {
+        self.write_run(txn, false).await
+    }
+
+    async fn write_run(&mut self, txn: &mut Transaction, is_last: bool) -> Result<()> {
         let large = match &self.large {
             Some(large) => large.clone(),
             None => {
@@ -155,31 +167,35 @@ impl Load {
         self.size_next_run();
         let indexes = self.run().indexes().len();
         let next = self.free.take().unwrap_or_else(|| Run::new(indexes));
-        let run = Sorted { bulk_lock: self.bulk_lock.take(), run: std::mem::replace(&mut self.run, next) };
+        let (gathered, bulk_lock) = (std::mem::replace(&mut self.run, next), self.bulk_lock.take());
+        let run = bulk_lock.as_ref().map_or_else(|| Arc::new(gathered), |lock| lock.run.clone());
+        let (in_place, spans): (Vec<usize>, Vec<Span>) =
+            in_place(txn, &large, &run, is_last).into_iter().unzip();
         let at = txn.buffer.write().spilled_run();
-        for index in run.get().indexes() {
-            let mut writes = run.get().index(index);
-            let ends = [writes.next(), writes.next_back()].map(|end| end.map(|write| write.key));
-            if let [Some(first), Some(last)] = ends {
-                // What lies between the ends of two indexes would not be committed.
-                assert_eq!(index_prefix(first), index_prefix(last), "each index of a run has its own number");
-            }
-            match large.layout {
-                Layout::Global => large.include(&txn.db, Kind::Writes, ends.into_iter().flatten()),
-                Layout::InRanges => {
-                    large.include(&txn.db, Kind::Writes, run.get().index(index).map(|write| write.key))
-                }
-            }
-        }
         let end = txn.buffer.read().position();
         large.reaches(end);
         large.contents.write().spills.push(end);
+        run.indexes()
+            .filter(|index| !in_place.contains(index))
+            .for_each(|index| include(&txn.db, &large, &run, index));
         spill::announce(&txn.db, &large).await?;
+        let ingest = match spans.is_empty() {
+            true => None,
+            false => Some(Box::pin(txn.begin_in_place(&large, spans, at)).await?),
+        };
         let db = txn.db.clone();
         self.running = Some(tokio::spawn(async move {
-            let (files, run) = off_thread(move || Ok((stage(&db, &large, run.get(), at)?, run))).await?;
+            if let Some(ingest) = ingest {
+                ingest.store(&run, &in_place).await?;
+                let bytes = in_place.iter().map(|index| run.bytes_of(*index) as u64).sum();
+                db.participant.metrics.in_place_bytes.add(bytes);
+            }
+            let (files, run) =
+                off_thread(move || Ok((stage(&db, &large, (&run, &in_place), at)?, run))).await?;
             files.spill().await?;
-            Ok(run.end())
+            drop(bulk_lock);
+            // Its memory is free unless another load is looking at the bulk lock.
+            Ok(Arc::into_inner(run))
         }));
         Ok(())
     }
@@ -188,10 +204,10 @@ impl Load {
     /// transaction's buffer, and commit in one round.
     pub async fn finish(mut self, txn: &mut Transaction) -> Result<()> {
         if self.bulk_lock.is_none() && self.is_small() {
-            txn.write_run(&self.run);
+            txn.buffer_run(&self.run);
             return Ok(());
         }
-        self.write(txn).await?;
+        self.write_run(txn, true).await?;
         self.settle().await
     }
 
@@ -205,7 +221,8 @@ impl Load {
         (self.noted, self.full) = (0, false);
     }
 
-    async fn settle(&mut self) -> Result<()> {
+    /// Waits until views show all runs that were written.
+    pub async fn settle(&mut self) -> Result<()> {
         if let Some(running) = self.running.take() {
             self.free = running.await.map_err(|failed| Error::Cluster(Box::new(failed)))??;
             self.free.iter_mut().for_each(Run::clear);
@@ -229,23 +246,30 @@ fn ends_behind(run: &Run, mut ends: Vec<Key>) -> Option<Vec<Key>> {
     Some(ends)
 }
 
-/// A run in flight, bulk-locked or not.
-struct Sorted {
-    bulk_lock: Option<BulkLock>,
-    run: Run,
+/// The indexes of a sorted run that skip the spill area, with the span of their keys.
+fn in_place(txn: &Transaction, large: &Large, run: &Run, is_last: bool) -> Vec<(usize, Span)> {
+    let is_worth = |index: usize, keys: &Span| {
+        let is_large = run.bytes_of(index) >= MIN_IN_PLACE_BYTES.max(run.bytes() / IN_PLACE_DIVISOR);
+        let has_begun =
+            || large.ts_in_place(&span_of_prefix(index_prefix(&keys.lo)), Position(u64::MAX)).is_some();
+        if is_last { is_large || has_begun() } else { is_large && run.came_in_order(index) }
+    };
+    if txn.new_storages.is_empty() {
+        return vec![];
+    }
+    let indexes = run.indexes().filter_map(|index| Some((index, run.span_of(index)?)));
+    indexes.filter(|(index, keys)| is_worth(*index, keys) && txn.may_write_in_place(large, keys)).collect()
 }
 
-impl Sorted {
-    fn get(&self) -> &Run {
-        self.bulk_lock.as_ref().map_or(&self.run, |lock| &lock.run)
-    }
-
-    /// The spill area has it; its memory, if that is free.
-    fn end(self) -> Option<Run> {
-        match self.bulk_lock {
-            Some(bulk_lock) => bulk_lock.end(),
-            None => Some(self.run),
-        }
+/// Notes that an index of a sorted run may come to the spill area.
+fn include(db: &TxnDb, large: &Large, run: &Run, index: usize) {
+    let keys = || run.index(index).map(|write| write.key);
+    let Some((first, last)) = keys().next().zip(keys().next_back()) else { return };
+    // What lies between the ends of two indexes would not be committed.
+    assert_eq!(index_prefix(first), index_prefix(last), "each index of a run has its own number");
+    match large.layout {
+        Layout::Global => large.include(db, Kind::Writes, [first, last].into_iter()),
+        Layout::InRanges => large.include(db, Kind::Writes, keys()),
     }
 }
 
@@ -262,7 +286,7 @@ impl Transaction {
         Ok(check_prefix_free(self.buffer.read().iter().map(|(key, _)| &key[..]))?)
     }
 
-    fn write_run(&mut self, run: &Run) {
+    fn buffer_run(&mut self, run: &Run) {
         for write in run.indexes().flat_map(|index| run.index(index)) {
             let (key, row) = (Key::copy_from_slice(write.key), write.row.to_vec().into());
             match write.unique {
@@ -273,13 +297,23 @@ impl Transaction {
     }
 }
 
-/// Writes the files of a run.
-fn stage(db: &Arc<TxnDb>, large: &Arc<Large>, run: &Run, at: Position) -> Result<Files> {
-    run.indexes().try_for_each(|index| check_prefix_free(run.index(index).map(|write| write.key)))?;
-    let mut files = Files::for_spill_area(db, large);
+/// Writes the files of a run, without the indexes that are `in_place`.
+fn stage(
+    db: &Arc<TxnDb>,
+    large: &Arc<Large>,
+    (run, in_place): (&Run, &[usize]),
+    at: Position,
+) -> Result<Files> {
+    let bytes = run.bytes() - in_place.iter().map(|index| run.bytes_of(*index)).sum::<usize>();
+    let mut files = Files::for_spill_area(db, large).of_size(bytes);
     let mut keys = large.writes().keys();
     let mut value = vec![];
-    for indexes in run.files() {
+    for mut indexes in run.files() {
+        indexes.retain(|index| !in_place.contains(index));
+        if indexes.is_empty() {
+            continue;
+        }
+        indexes.iter().try_for_each(|index| check_prefix_free(run.index(*index).map(|write| write.key)))?;
         files.write(&mut |file| {
             indexes.iter().flat_map(|index| run.index(*index)).try_for_each(|write| {
                 let expect = match write.unique {

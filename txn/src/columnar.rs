@@ -39,7 +39,7 @@ impl ReadView {
     pub fn stored_parts(&self, spans: &SpanSet) -> Result<SpanSet> {
         let (db, mut local) = (self.db(), vec![]);
         self.check()?;
-        for span in spans.iter() {
+        for span in spans.iter().filter(|span| !db.participant.loaded.hides(&span.lo, self.ts())) {
             db.btree_gc.check(span, self.ts())?;
             match db.ranges().is_span_local(span) {
                 true => local.push(span.clone()),
@@ -60,6 +60,7 @@ impl ReadView {
         let mut segments = copies.segments(span);
         segments.retain(|segment| {
             segment.newest <= self.ts()
+                && !self.db().participant.loaded.hides(&span.lo, self.ts())
                 && self.db().ranges().is_span_local(&segment.span)
                 && !unresolved.iter().any(|large| large.touches(&segment.span))
                 && !self.has_own_writes(&segment.span)

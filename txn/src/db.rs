@@ -223,6 +223,7 @@ impl TxnDb {
             || !self.is_closed(key, ts)
             || self.is_rerouted_since(generation)
             || !self.is_heard(key)
+            || self.participant.loaded.hides(key, ts)
         {
             return Lookup::Wait;
         }
@@ -245,6 +246,9 @@ impl TxnDb {
 
     /// The version of `key` that a snapshot at `ts` sees; waits for commits and for the disk.
     pub(crate) async fn read(self: &Arc<Self>, key: &[u8], ts: Ts) -> Result<Newest> {
+        if self.participant.loaded.hides(key, ts) {
+            return Ok(Newest::NEVER);
+        }
         if self.peers.has_remote_ranges() && get::is_preferred(self, key, ts) {
             return get::row(self, key, ts).await;
         }

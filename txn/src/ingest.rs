@@ -15,8 +15,10 @@ use cluster::Route;
 use storage::engine::{Engine as _, Sorted, Space, Span};
 use storage::mvcc::{self, TxnTag, Version};
 
+use crate::backend::QUEUE_PAUSE;
 use crate::db::off_thread;
 use crate::key::check_prefix_free;
+use crate::large::Large;
 use crate::large::files::Files;
 use crate::memory::Share;
 use crate::outage::RangeSet;
@@ -24,7 +26,7 @@ use crate::participant::tombstones::behind;
 use crate::pins::Pin;
 use crate::{ReadView, Result, Run, TxnDb, Uncancellable};
 
-/// Bytes of a run that goes through the log: less is not worth a file, and more would take long there.
+/// Bytes of a run where all go through the log: more would take long there.
 const LOGGED_BYTES: usize = 1 << 20;
 
 /// One run: read `view` until it `is_full`, then `stage` and `load`.
@@ -32,6 +34,8 @@ pub struct Ingest {
     view: ReadView,
     memory: Share,
     staged: Vec<(Route, Span, Files)>,
+    /// The transaction whose load this is a run of (`large::in_place`).
+    owner: Option<Arc<Large>>,
     _exports_wait: Pin,
 }
 
@@ -41,11 +45,35 @@ impl TxnDb {
         // Before the timestamp is issued, so that an export at a later one finds the pin.
         let _exports_wait = self.ingests.pin(self.snapshot_ts());
         let view = self.view(self.backend.next_ts()?).pinned();
-        Ok(Ingest { view, memory: self.participant.memory.share(), staged: vec![], _exports_wait })
+        Ok(Ingest {
+            view,
+            memory: self.participant.memory.share(),
+            staged: vec![],
+            owner: None,
+            _exports_wait,
+        })
     }
 }
 
 impl Ingest {
+    pub(crate) fn owned_by(self, owner: &Arc<Large>) -> Ingest {
+        Ingest { owner: Some(owner.clone()), ..self }
+    }
+
+    /// Stages and loads some indexes of a run, again if a range splits meanwhile.
+    pub(crate) async fn store(mut self, run: &Arc<Run>, indexes: &[usize]) -> Result<()> {
+        loop {
+            let (run, indexes) = (run.clone(), indexes.to_vec());
+            let stage =
+                move || indexes.iter().try_for_each(|index| self.stage_index(&run, *index)).map(|()| self);
+            self = off_thread(stage).await?;
+            if self.load_staged().await? {
+                return Ok(());
+            }
+            self.view.db().backend.pause(QUEUE_PAUSE).await;
+        }
+    }
+
     pub fn view(&self) -> &ReadView {
         &self.view
     }
@@ -81,7 +109,8 @@ impl Ingest {
         check_prefix_free(run.index(index).map(|write| write.key))?;
         let Some(last) = run.index(index).next_back() else { return Ok(()) };
         let (db, mut writes) = (self.view.db(), run.index(index).peekable());
-        let (mut key, mut value) = (vec![], vec![]);
+        let (mut key, mut value, tag) =
+            (vec![], vec![], self.owner.as_ref().map_or(TxnTag(0), |owner| owner.tag));
         while let Some(first) = writes.peek() {
             let (route, part) =
                 db.backend.first_part(&Span { lo: first.key.to_vec(), hi: behind(last.key) })?;
@@ -90,16 +119,13 @@ impl Ingest {
                     write.key.clone_into(&mut key);
                     mvcc::push_suffix(&mut key, self.view.ts());
                     value.clear();
-                    mvcc::push_version(&mut value, Version { tag: TxnTag(0), row: Some(write.row) });
+                    mvcc::push_version(&mut value, Version { tag, row: Some(write.row) });
                     file.add(&key, &value)?;
                 }
                 Ok(())
             };
-            let mut files = Files::new(db, Space::Data);
-            match run.bytes() > LOGGED_BYTES {
-                true => files.write(&mut fill)?,
-                false => fill(&mut files)?,
-            }
+            let mut files = Files::new(db, Space::Data).of_size(run.bytes()).owned_by(self.owner.clone());
+            files.write(&mut fill)?;
             self.staged.push((route, part, files));
         }
         Ok(())
@@ -107,6 +133,10 @@ impl Ingest {
 
     /// Stores what was staged; the future must not be dropped early. `false`: a range has split, and some entries are missing.
     pub async fn load(mut self) -> Result<bool> {
+        self.load_staged().await
+    }
+
+    async fn load_staged(&mut self) -> Result<bool> {
         let (db, staged) = (self.view.db().clone(), std::mem::take(&mut self.staged));
         let (ranges, parts): (RangeSet, Vec<Span>) =
             staged.iter().map(|(route, part, _)| (route.range, part.clone())).unzip();

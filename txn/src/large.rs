@@ -10,7 +10,8 @@
 //! 4. From then on readers look into the spill area too, until the resolver (`resolve`) has moved the writes to the data space,
 //!    file by file, and removed spill area and record. Moving a write twice changes nothing, so a restart begins again.
 //!
-//! Both moves use sorted `files`: the first bypasses the transaction's memory, the second the shared memory.
+//! Both moves use sorted `files`: the first bypasses the transaction's memory, the second the shared memory. A load into storage
+//! that its transaction has made needs neither: it is written `in_place`.
 //!
 //! Each node has a `list` of these transactions, and a read costs one load more while that is empty. `distributed::large` tells how
 //! the gateways get theirs.
@@ -19,6 +20,7 @@ pub(crate) mod bulk_locks;
 pub(crate) mod commit;
 pub(crate) mod contents;
 pub(crate) mod files;
+pub(crate) mod in_place;
 pub(crate) mod list;
 pub(crate) mod record;
 pub(crate) mod recover;
@@ -46,6 +48,7 @@ use crate::participant::cache::Newest;
 use crate::participant::inflight::CommitSlot;
 use crate::{Key, Result, TxnDb, key};
 use contents::Contents;
+use in_place::InPlace;
 pub(crate) use list::{LargeTxns, Unresolved};
 use spill_area::{Kind, Layout, SpillArea};
 
@@ -65,6 +68,7 @@ pub(crate) struct Large {
     /// The commit timestamp once the record is applied, else 0.
     committed: AtomicU64,
     pub(crate) contents: RwLock<Contents>,
+    in_place: RwLock<InPlace>,
     /// The indexes that its record names.
     recorded: Mutex<BTreeSet<(Vec<u8>, bool)>>,
     /// What its writes will cover, as far as this node has validated them.
@@ -108,6 +112,7 @@ impl Large {
             phase: Mutex::new(Phase::Open),
             committed: AtomicU64::new(0),
             contents: RwLock::default(),
+            in_place: RwLock::default(),
             recorded: Mutex::default(),
             covered: CoveredKeys::default(),
             skipped: RwLock::default(),
@@ -128,7 +133,16 @@ impl Large {
         self.area(Kind::Writes)
     }
 
-    /// Whether it may have written the key.
+    /// Whether it may have written the key, to its spill area or in place.
+    pub(crate) fn may_have_written(&self, key: &[u8]) -> bool {
+        self.covers(key) || self.in_place.read().extent.contains(key)
+    }
+
+    pub(crate) fn may_have_written_in(&self, span: &Span) -> bool {
+        self.touches(span) || self.in_place.read().extent.meets(span)
+    }
+
+    /// Whether its spill area may have a write of the key.
     pub(crate) fn covers(&self, key: &[u8]) -> bool {
         self.contents.read().of(Kind::Writes).contains(key)
     }
@@ -276,12 +290,16 @@ impl Large {
         (!self.slot.is_done()).then(propose)
     }
 
-    /// What the transaction itself sees of its spilled writes.
+    /// What the transaction itself sees of the writes that have left its buffer, or bypassed it.
     pub(crate) fn read(&self, db: &TxnDb, key: &[u8], limit: Position) -> Result<Option<Write>> {
-        if !self.covers(key) {
-            return Ok(None);
+        let snapshot = db.backend.snapshot();
+        if self.covers(key)
+            && let Some(write) =
+                self.writes().get(&snapshot, key, limit, ReadMode::Block, |at| self.keeps(at))?
+        {
+            return Ok(Some(write));
         }
-        Ok(self.writes().get(&db.backend.snapshot(), key, limit, ReadMode::Block, |at| self.keeps(at))?)
+        self.in_place.read().get(&snapshot, key, limit)
     }
 }
 

@@ -90,6 +90,7 @@ pub use export::{Export, lasting};
 pub use feed::{Feed, Window};
 pub use ingest::Ingest;
 pub use key::{Key, KvBlock};
+pub use large::in_place::NewStorage;
 pub use lock::object::LockObject;
 pub use lock::observed::{LockWait, LockWaits};
 pub use lock::table::{LockEntry, LockedThing};

@@ -70,6 +70,8 @@ counters! {
     read_waits,
     /// Bytes of write buffers moved to the range before commit.
     spilled_bytes,
+    /// Bytes of loads that went straight to the data space.
+    in_place_bytes,
     /// Large transactions committed by their record.
     large_commits,
     /// Spans of dropped storage that were released.

@@ -64,6 +64,13 @@ pub struct Limits {
     pub resolve_pause: Duration,
 }
 
+impl Limits {
+    /// Bytes of sorted entries that are not worth a file, and go through the log.
+    pub(crate) fn logged_bytes(&self) -> usize {
+        self.file_bytes / 64
+    }
+}
+
 impl Default for Limits {
     fn default() -> Limits {
         Limits {

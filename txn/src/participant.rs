@@ -27,6 +27,7 @@ use crate::feed::Taps;
 use crate::gc::CoveredKeys;
 use crate::injected::{Bug, InjectedBug};
 use crate::key::{self, Coverage, LOCAL_BYTE};
+use crate::large::in_place::LoadedStorage;
 use crate::large::{Large, spill_area};
 use crate::large::{LargeTxns, record};
 use crate::lock::LockTable;
@@ -62,6 +63,7 @@ pub struct Participant {
     pub(crate) breaks: Changes,
     pub(crate) locks: LockTable,
     pub(crate) large: LargeTxns,
+    pub(crate) loaded: LoadedStorage,
     pub(crate) covered: CoveredKeys,
     pub(crate) taps: Taps,
     /// Wakes the readers of the change log.
@@ -90,6 +92,7 @@ impl Participant {
             breaks: Changes::default(),
             locks: LockTable::default(),
             large: LargeTxns::default(),
+            loaded: LoadedStorage::default(),
             covered: CoveredKeys::default(),
             taps: Taps::default(),
             log_appended: tokio::sync::watch::Sender::new(()),
@@ -296,6 +299,7 @@ impl Participant {
     pub(crate) fn on_large_committed(&self, large: &Large, ts: Ts) {
         let spans = large.spans();
         self.taps.bypassed(&spans, ts);
+        self.loaded.add(large, ts, self.gc_floor());
         // First the timestamp: a reader that fills the cache after `forget` has read the spill area.
         large.set_committed(ts);
         match self.injected.has(Bug::LargeKeepsCache) {

@@ -49,6 +49,8 @@ struct Core {
     span: Span,
     direction: Direction,
     pin: Pin,
+    /// What it reads the data space at: the snapshot, except in storage that a load has filled in place.
+    base_ts: Ts,
     base: Option<Live>,
     /// Whether `base` may wait for the disk.
     mode: ReadMode,
@@ -107,13 +109,18 @@ impl Scan {
                 is_drained: false,
                 generation: 0,
             });
+        let base_ts = match view.db().participant.loaded.hides(&span.lo, view.ts()) {
+            true => Ts::ZERO,
+            false => own.as_ref().and_then(|own| own.overlay.ts_in_place(&span)).unwrap_or(view.ts()),
+        };
         let index = match key::coverage(&span) {
-            Coverage::Index(index) if own.is_none() => Some(index),
+            Coverage::Index(index) if own.is_none() && base_ts == view.ts() => Some(index),
             _ => None,
         };
         let core = Core {
             db: view.db().clone(),
             pin: view.db().pins.pin(view.ts()),
+            base_ts,
             at_end: false,
             done: is_empty,
             span,
@@ -312,7 +319,8 @@ impl Core {
             let cursor = large.writes().cursor(&snapshot, &self.span, self.direction, after)?;
             self.spill_areas.push(SpillArea { cursor, large, source });
         }
-        let place = ScanTarget { span: self.span.clone(), direction: self.direction, ts, mode: self.mode };
+        let (span, direction) = (self.span.clone(), self.direction);
+        let place = ScanTarget { span, direction, ts: self.base_ts, mode: self.mode };
         self.base = Some(Live::open(&self.db, &snapshot, place, after, self.spill_areas.is_empty())?);
         self.opened = Instant::now();
         Ok(())

@@ -31,6 +31,7 @@ use crate::commit::{self, Commit};
 use crate::db::disk_read;
 use crate::distributed::{self, Exported};
 use crate::injected::Bug;
+use crate::large::in_place::NewStorage;
 use crate::large::{Large, spill};
 use crate::lock::TxnId;
 use crate::memory::Share;
@@ -72,6 +73,7 @@ struct Savepoint {
     id: SavepointId,
     at: Position,
     locks: usize,
+    new_storages: usize,
     changes: Option<Box<ListSavepoint>>,
 }
 
@@ -99,6 +101,7 @@ pub struct Transaction {
     /// Where the writes are that the buffer could not hold. Views share it: a statement may spill while it
     /// reads.
     pub(crate) large: Arc<OnceLock<Arc<Large>>>,
+    pub(crate) new_storages: Vec<NewStorage>,
     /// The record of the large transaction is in flight: dropping the handle gives nothing up any more.
     pub(crate) decided: bool,
     /// Keeps what has happened since the first required read: a key that was deleted and collected would
@@ -146,6 +149,7 @@ impl Transaction {
             required: Vec::new(),
             required_spans: Vec::new(),
             large: Arc::default(),
+            new_storages: Vec::new(),
             decided: false,
             reads: None,
             footprint: None,
@@ -246,7 +250,7 @@ impl Transaction {
             if let Some(write) = self.buffer.read().get(key, limit) {
                 return write.row.as_ref().map_or(Lookup::Absent, |row| Lookup::Found(read(row)));
             }
-            if self.large.get().is_some_and(|large| large.covers(key)) {
+            if self.large.get().is_some_and(|large| large.may_have_written(key)) {
                 return Lookup::Wait;
             }
         }
@@ -346,7 +350,9 @@ impl Transaction {
         if let Some(row) = own {
             return Ok(Some(Latest { row, source: LatestSource::Own }));
         }
-        let Some(large) = self.large.get().filter(|large| large.covers(key)) else { return Ok(None) };
+        let Some(large) = self.large.get().filter(|large| large.may_have_written(key)) else {
+            return Ok(None);
+        };
         let (db, large, key) = (self.db.clone(), large.clone(), key.to_vec());
         let own = disk_read(move || large.read(&db, &key, Position(u64::MAX))).await?;
         Ok(own.map(|write| Latest { row: write.row, source: LatestSource::Own }))
@@ -368,7 +374,7 @@ impl Transaction {
         let large = self
             .large
             .get()
-            .filter(|large| large.covers(key) && large.contents.read().spilled_between(limit, end));
+            .filter(|large| large.may_have_written(key) && large.contents.read().spilled_between(limit, end));
         let Some(large) = large else { return Ok(false) };
         let (db, large, key) = (self.db.clone(), large.clone(), key.to_vec());
         let spilled = disk_read(move || large.read(&db, &key, end)).await?;
@@ -380,8 +386,15 @@ impl Transaction {
         self.next_savepoint += 1;
         let at = self.buffer.write().savepoint();
         let changes = self.changes.as_ref().map(|list| list.savepoint());
-        self.savepoints.push(Savepoint { id, at, locks: self.locks.len(), changes });
+        let (locks, new_storages) = (self.locks.len(), self.new_storages.len());
+        self.savepoints.push(Savepoint { id, at, locks, new_storages, changes });
         id
+    }
+
+    /// The new storage that has a key, if every rollback to a savepoint would give it up.
+    pub(crate) fn storage_since_savepoint(&self, key: &[u8]) -> Option<&NewStorage> {
+        let older = self.savepoints.last().map_or(0, |savepoint| savepoint.new_storages);
+        self.new_storages[older..].iter().find(|storage| storage.span.contains(key))
     }
 
     /// Undoes the writes and releases the locks since the savepoint, which stays.
@@ -392,7 +405,8 @@ impl Transaction {
             (Some(list), Some(savepoint)) => list.rollback_to(savepoint),
             (list, _) => *list = None,
         }
-        let Savepoint { at, locks, .. } = self.savepoints[at];
+        let Savepoint { at, locks, new_storages, .. } = self.savepoints[at];
+        self.new_storages.truncate(new_storages);
         {
             let mut buffer = self.buffer.write();
             if !self.injected(Bug::SavepointsKeepWrites) {

@@ -57,11 +57,15 @@ impl Overlay {
     pub(crate) fn touches(&self, span: &Span) -> bool {
         // The buffer first: what leaves it meanwhile is in the spill area.
         let buffered = !self.buffer.read().page(span, Direction::Forward, None, self.limit, 1).is_empty();
-        buffered || self.large.get().is_some_and(|large| large.touches(span))
+        buffered || self.large.get().is_some_and(|large| large.may_have_written_in(span))
+    }
+
+    pub(crate) fn ts_in_place(&self, span: &Span) -> Option<Ts> {
+        self.large.get()?.ts_in_place(span, self.limit)
     }
 
     fn spilled(&self, key: &[u8]) -> bool {
-        self.large.get().is_some_and(|large| large.covers(key))
+        self.large.get().is_some_and(|large| large.may_have_written(key))
     }
 }
 
@@ -126,7 +130,7 @@ impl ReadView {
         let Some(overlay) = &self.overlay else { return Some(vec![]) };
         // The buffer first: what leaves it meanwhile is in the spill area.
         let writes = overlay.buffer.read().page(span, Direction::Forward, None, overlay.limit, max + 1);
-        let is_spilled = overlay.large.get().is_some_and(|large| large.touches(span));
+        let is_spilled = overlay.large.get().is_some_and(|large| large.may_have_written_in(span));
         (writes.len() <= max && !is_spilled).then(|| writes.into_iter().map(|(key, _)| key).collect())
     }
 

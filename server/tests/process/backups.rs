@@ -135,6 +135,32 @@ async fn a_lost_machine_comes_back_as_of_a_time_or_with_all_that_was_archived() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn rows_that_a_load_writes_before_its_commit_come_back_only_with_it() {
+    let ((server, _dir), workspace) = (Server::insecure(), Workspace::new());
+    let (client, loader) = (server.client().await, server.client().await);
+    client
+        .batch_execute("CREATE TABLE t (k int PRIMARY KEY, pad text); INSERT INTO t VALUES (0, '')")
+        .await
+        .unwrap();
+    let load = |first: u32| {
+        format!("INSERT INTO t SELECT g, repeat('x', 200) FROM generate_series({first}, {first} + 59999) g")
+    };
+    // The backup has the first load, and the archive the second.
+    loader.batch_execute(&format!("BEGIN; TRUNCATE t; {}", load(1))).await.unwrap();
+    schedule(&client, &workspace.path("backups")).await;
+    loader.batch_execute(&load(60_001)).await.unwrap();
+    archived(&client).await;
+    let before = now(&client).await;
+    loader.batch_execute("SELECT pg_sleep(0.02); COMMIT").await.unwrap();
+    loader.batch_execute(&format!("BEGIN; TRUNCATE t; {}", load(1))).await.unwrap();
+    archived(&client).await;
+    server.kill();
+
+    assert_eq!(workspace.restored("then", &["--to", &before], "SELECT count(*) FROM t").await, "1");
+    assert_eq!(workspace.restored("newest", &[], "SELECT count(*) FROM t").await, "120000");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_restore_that_meets_a_flipped_file_leaves_nothing_that_starts_and_can_be_run_again() {
     let ((server, _dir), workspace) = (Server::insecure(), Workspace::new());
     let client = server.client().await;

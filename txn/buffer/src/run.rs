@@ -6,6 +6,7 @@ mod sort;
 use std::ops::Range;
 
 use storage::cpu;
+use storage::engine::Span;
 
 /// Indexes of a run that is taken for one table's.
 const FEW_INDEXES: usize = 32;
@@ -26,6 +27,8 @@ pub struct Run {
     entries: Vec<Vec<Entry>>,
     /// Of all indexes.
     writes: usize,
+    /// The indexes whose order `sort` has had to change.
+    reordered: Vec<usize>,
 }
 
 #[derive(Clone, Copy)]
@@ -50,7 +53,7 @@ pub struct RunWrite<'r> {
 
 impl Run {
     pub fn new(indexes: usize) -> Run {
-        Run { arena: vec![], entries: vec![vec![]; indexes], writes: 0 }
+        Run { arena: vec![], entries: vec![vec![]; indexes], ..Run::default() }
     }
 
     /// Adds a write to an index, which may be a new one. The run must stay below 4 GiB.
@@ -91,15 +94,35 @@ impl Run {
             false => self.entries.iter_mut().for_each(Vec::clear),
         }
         self.writes = 0;
+        self.reordered.clear();
     }
 
     /// Brings every index into key order; writes of one key stay in the order of their adding.
     pub fn sort(&mut self) {
         let arena = &self.arena;
         let key = |entry: &Entry| &arena[entry.at as usize..][..entry.key as usize];
-        for entries in &mut self.entries {
-            sort::by_bytes(entries, &key);
+        for (index, entries) in self.entries.iter_mut().enumerate() {
+            if !entries.is_sorted_by_key(key) {
+                sort::by_bytes(entries, &key);
+                self.reordered.push(index);
+            }
         }
+    }
+
+    /// Whether the writes of an index of a sorted run were added in key order.
+    pub fn came_in_order(&self, index: usize) -> bool {
+        !self.reordered.contains(&index)
+    }
+
+    /// The share of one index in `bytes`.
+    pub fn bytes_of(&self, index: usize) -> usize {
+        self.entries[index].iter().map(|entry| (entry.key + entry.row) as usize + size_of::<Entry>()).sum()
+    }
+
+    /// From the first key of an index of a sorted run to just behind its last. `None`: it has no write.
+    pub fn span_of(&self, index: usize) -> Option<Span> {
+        let (first, last) = (self.index(index).next()?, self.index(index).next_back()?);
+        Some(Span { lo: first.key.to_vec(), hi: [last.key, &[0]].concat() })
     }
 
     /// The writes of one index.

@@ -59,6 +59,9 @@ impl TxnDb {
     /// Removes everything in these spans of keys, which nothing refers to at or above the safe point, and gives their disk
     /// space back. Idempotent.
     pub async fn erase(self: &Arc<Self>, spans: Vec<Span>) -> Result<()> {
+        if spans.is_empty() {
+            return Ok(());
+        }
         let mut rest = spans.clone();
         while let Some(first) = rest.first() {
             // All that lies in the range of the first one goes with it: whoever remembers rows forgets them once.

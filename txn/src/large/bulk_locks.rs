@@ -62,13 +62,6 @@ impl BulkLock {
             db.await_leader().await?;
         }
     }
-
-    /// Releases the bulk lock; the run's memory, if nobody is looking at it.
-    pub(crate) fn end(self) -> Option<Run> {
-        let run = self.run.clone();
-        drop(self);
-        Arc::into_inner(run)
-    }
 }
 
 impl Drop for BulkLock {

@@ -107,7 +107,7 @@ impl Extent {
     }
 
     /// Joins a span with all that meet its `neighbours`.
-    fn add(&mut self, mut new: Span, neighbours: &Span) {
+    pub(super) fn add(&mut self, mut new: Span, neighbours: &Span) {
         for lo in Vec::from_iter(self.meeting(neighbours).cloned()) {
             new.hi = new.hi.max(self.0.remove(&lo).unwrap_or_default());
             new.lo = new.lo.min(lo);

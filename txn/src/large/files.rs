@@ -1,5 +1,8 @@
 //! Sorted entries on their way into the range. A node that is alone writes them to staged files, bypassing its log, and names
 //! those by one proposal. With other nodes they have to travel: then they go through the log, chunk by chunk.
+//!
+//! So do few entries on any node. Their file would make RocksDB flush its memtables, and both would land in level 0, where a few
+//! such files start a compaction of all tables.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -22,8 +25,9 @@ const CHUNKS_AT_ONCE: usize = 4;
 pub(crate) struct Files {
     db: Arc<TxnDb>,
     space: Space,
-    /// The transaction whose spill area gets the entries, unless it is aborted.
+    /// The transaction that the entries belong to. Once it is aborted, they are not stored.
     owner: Option<Arc<Large>>,
+    is_logged: bool,
     names: Vec<String>,
     chunks: VecDeque<WriteBatch>,
 }
@@ -41,13 +45,23 @@ impl Sorted for Files {
 
 impl Files {
     pub(crate) fn new(db: &Arc<TxnDb>, space: Space) -> Files {
-        Files { db: db.clone(), space, owner: None, names: vec![], chunks: VecDeque::new() }
+        let is_logged = !db.backend.loads_files();
+        Files { db: db.clone(), space, owner: None, is_logged, names: vec![], chunks: VecDeque::new() }
     }
 
     pub(crate) fn for_spill_area(db: &Arc<TxnDb>, owner: &Arc<Large>) -> Files {
-        let mut files = Files::new(db, Space::Intent);
-        files.owner = Some(owner.clone());
-        files
+        Files::new(db, Space::Intent).owned_by(Some(owner.clone()))
+    }
+
+    /// For entries that have about so many bytes together.
+    pub(crate) fn of_size(mut self, bytes: usize) -> Files {
+        self.is_logged |= bytes <= self.db.limits.logged_bytes();
+        self
+    }
+
+    pub(crate) fn owned_by(mut self, owner: Option<Arc<Large>>) -> Files {
+        self.owner = owner;
+        self
     }
 
     fn follows_rows(&self) -> bool {
@@ -60,7 +74,7 @@ impl Files {
 
     /// Writes one file; waits for the disk.
     pub(crate) fn write(&mut self, fill: Fill<'_>) -> Result<()> {
-        if !self.db.backend.loads_files() || self.follows_rows() {
+        if self.is_logged || self.follows_rows() {
             return Ok(fill(self)?);
         }
         self.names.extend(self.db.backend.engine().stage(self.space, fill)?);

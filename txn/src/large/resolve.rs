@@ -47,7 +47,9 @@ async fn finish(db: &Arc<TxnDb>, large: &Arc<Large>) -> Result<()> {
         None => give_up(db, large),
     }
     if large.layout == Layout::Global {
-        return remove_global(db, large.id).await;
+        remove_global(db, large.id).await?;
+        let unused = large.storages().into_iter().filter(|(_, is_kept)| committed.is_none() || !is_kept);
+        return db.erase(unused.map(|(span, _)| span).collect()).await;
     }
     match committed {
         Some(ts) => retire_everywhere(db, large, ts).await?,
@@ -115,12 +117,27 @@ async fn move_available(db: &Arc<TxnDb>, large: &Arc<Large>, ts: Ts) -> Result<V
 /// Moves the first writes of a span to the range that holds them, as one file; returns the key to go on at. It reads from a
 /// snapshot of its own: holding one for the whole walk would pin files.
 pub(crate) async fn move_some(db: &Arc<TxnDb>, large: &Arc<Large>, span: Span, ts: Ts) -> Result<Vec<u8>> {
-    let ((route, part), mut files) = (db.backend.first_part(&span)?, Files::new(db, Space::Data));
+    let (route, part) = db.backend.first_part(&span)?;
     let (at, large) = (db.clone(), large.clone());
-    let filled =
-        off_thread(move || Ok((fill(&mut files, &at, &large, &part, ts)?.unwrap_or(part.hi), files)));
+    let filled = off_thread(move || {
+        let mut files = Files::new(&at, Space::Data).of_size(size_if_small(&at, &large, &part)?);
+        Ok((fill(&mut files, &at, &large, &part, ts)?.unwrap_or(part.hi), files))
+    });
     let (next, files) = filled.await?;
     Ok(if files.load(route).await? { next } else { span.lo })
+}
+
+/// The bytes of the writes of a span. It stops counting when they are worth a file.
+fn size_if_small(db: &TxnDb, large: &Large, span: &Span) -> Result<usize> {
+    let mut spill_area = large.writes().cursor(&db.backend.snapshot(), span, Direction::Forward, None)?;
+    let mut bytes = 0;
+    while bytes <= db.limits.logged_bytes()
+        && let Some((key, [newest, ..])) = spill_area.current()
+    {
+        bytes += key.len() + newest.write.row.as_ref().map_or(0, |row| row.len());
+        spill_area.advance()?;
+    }
+    Ok(bytes)
 }
 
 /// Writes a file of the first versions of a span; returns the key to go on at, if there is one.

@@ -22,6 +22,8 @@ use crate::{Error, Key, Result, Transaction, TxnDb, distributed, key};
 
 /// Proposals in flight at once.
 const PIPELINE: usize = 4;
+/// The entry of a lock or a required read takes about so many bytes.
+const HELD_BYTES: usize = 64;
 
 /// Spills everything that is buffered. The buffer keeps its writes until the spill area has them, so that views that are read
 /// meanwhile miss nothing.
@@ -42,7 +44,8 @@ pub(crate) fn spill<'a>(txn: &'a mut Transaction) -> BoxFuture<'a, Result<()>> {
         large.reaches(Position(at.0 + 1));
         announce(&db, &large).await?;
         let (buffer, moved, own) = (txn.buffer.clone(), spilled_locks.clone(), large.clone());
-        let mut files = Files::for_spill_area(&db, &large);
+        let held = spilled_locks.reads.len() + spilled_locks.locks.len();
+        let mut files = Files::for_spill_area(&db, &large).of_size(txn.buffered_bytes() + held * HELD_BYTES);
         let files = off_thread(move || {
             write_beside(&mut files, &own, at, Kind::Reads, &moved.reads)?;
             write_beside(&mut files, &own, at, Kind::Locks, &moved.locks)?;

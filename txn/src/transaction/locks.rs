@@ -149,7 +149,9 @@ impl Transaction {
 
     async fn look_at_locked(&mut self, key: &Key, mode: LockMode, sent: Option<Newest>) -> Result<Locked> {
         let newest = self.require_newest(key, mode, sent).await?;
-        let changed = newest.ts > self.statement_ts();
+        let snapshot = self.statement_ts();
+        let changed =
+            newest.ts > snapshot || self.db.participant.loaded.hides(key, snapshot) && newest.row.is_some();
         if changed && self.options.isolation.keeps_snapshot() && !needs_only_row(mode, &newest) {
             return Err(Error::WriteConflict { key: key.clone() });
         }
@@ -172,7 +174,7 @@ impl Transaction {
     fn may_have_written(&self, key: &Key) -> bool {
         self.has_writes()
             && (self.buffer.read().newest(key).is_some()
-                || self.large.get().is_some_and(|large| large.covers(key)))
+                || self.large.get().is_some_and(|large| large.may_have_written(key)))
     }
 
     /// Locks a key without a look at it; `None`: it is to be skipped. Another node sends the newest version along.

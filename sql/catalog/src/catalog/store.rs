@@ -19,7 +19,7 @@
 //! | archived descriptor | `table prefix (sid 19, index 0) · …` | see `archive` |
 //! | progress of a subscription | `table prefix (sid 23) · …` | see `subscription::progress` |
 //! | abandoned storage | `table prefix (sid 4, index 0) · first key bytes` | end of the span |
-//! | unfinished storage, which a running `RESTORE` fills | the same with index 1 | the same |
+//! | unfinished storage, which a running `RESTORE` or load fills | the same with index 1 | the same |
 //!
 //! Objects that all databases share (roles, databases, tablespaces) are stored under database 0. The name row is what makes a
 //! name unique: two transactions that create it conflict on it.

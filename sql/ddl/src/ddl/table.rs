@@ -5,7 +5,9 @@ use super::inherit::{self, InheritedColumns};
 use super::tablespace::assign;
 use super::{change, check, constraint, index, like, method, partition, temporary, typed};
 use crate::access::ExecContext;
+use crate::catalog::keys::storage_span;
 use crate::catalog::placement::REPLICAS;
+use crate::catalog::store::unfinished_key;
 use crate::catalog::{Descriptor, Persistence, RowLayout, TableDescriptor};
 use crate::syntax::ddl::{CreateTable, TableElement, TableOrigin};
 use crate::syntax::lexer::offset_of;
@@ -13,6 +15,7 @@ use crate::table::Partitions;
 use crate::words::TableMethod;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{ColumnDef, TableConstraint};
+use txn::NewStorage;
 
 pub(super) async fn create(create: &CreateTable, cx: &mut ExecContext<'_>) -> Result<()> {
     let at = create.name.0.first().and_then(|part| offset_of(part.as_ident()?.span));
@@ -159,7 +162,7 @@ async fn begin(
 
 /// A table without columns.
 pub(super) async fn new_table(
-    cx: &ExecContext<'_>,
+    cx: &mut ExecContext<'_>,
     schema: Oid,
     name: String,
     persistence: Persistence,
@@ -173,7 +176,7 @@ pub(super) async fn new_table(
         name,
         schema,
         owner: cx.info.role,
-        storage_id: TableDescriptor::storage_for(oid, persistence, method),
+        storage_id: new_storage(cx, oid, persistence, method),
         persistence,
         next_index_number: 1,
         ..Default::default()
@@ -181,8 +184,19 @@ pub(super) async fn new_table(
 }
 
 /// A place for new rows of a table, in the store that it lies in.
-pub(super) async fn fresh_storage(cx: &ExecContext<'_>, table: &TableDescriptor) -> Result<u64> {
-    Ok(TableDescriptor::storage_for(cx.node.next_oid().await?, table.persistence, table.method()))
+pub(super) async fn fresh_storage(cx: &mut ExecContext<'_>, table: &TableDescriptor) -> Result<u64> {
+    let oid = cx.node.next_oid().await?;
+    Ok(new_storage(cx, oid, table.persistence, table.method()))
+}
+
+/// Makes a storage id of a fresh OID. Only this transaction knows it, so its loads may write to the LSM in place.
+fn new_storage(cx: &mut ExecContext<'_>, oid: Oid, persistence: Persistence, method: TableMethod) -> u64 {
+    let id = TableDescriptor::storage_for(oid, persistence, method);
+    if persistence != Persistence::Temporary && method == TableMethod::Heap {
+        let span = storage_span(id);
+        cx.txn.begin(cx.node).note_new_storage(NewStorage { record: unfinished_key(&span).into(), span });
+    }
+    id
 }
 
 /// Storage parameters. `fillfactor` and the autovacuum family control PostgreSQL's heap: they are stored and shown, and only

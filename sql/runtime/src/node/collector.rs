@@ -86,7 +86,7 @@ async fn compact(node: &SqlNode, not_before: &Mutex<Instant>) -> Result<()> {
     Ok(())
 }
 
-/// A restore holds the safe point below its records. So one that is there and has stayed is of a restore that has failed.
+/// A restore or a load holds the safe point below its records. So a record that is there and has stayed is of one that has failed.
 async fn abandon_unfinished(node: &SqlNode) -> Result<()> {
     let db = &node.db;
     let old = store::unfinished(&db.view(db.gc_safe_point())).await?;

@@ -21,7 +21,7 @@ pub(in crate::ddl) async fn separate(
     catalog: &mut CatalogSnapshot,
     whole: &TableDescriptor,
     data_snapshot: &dyn DataSnapshot,
-    cx: &ExecContext<'_>,
+    cx: &mut ExecContext<'_>,
 ) -> Result<Vec<Descriptor>> {
     let mut changed = vec![];
     for partition in catalog.children(whole.oid).cloned().collect::<Vec<_>>() {
@@ -43,7 +43,7 @@ pub(in crate::ddl) async fn separate(
 async fn default_partition(
     catalog: &CatalogSnapshot,
     whole: &TableDescriptor,
-    cx: &ExecContext<'_>,
+    cx: &mut ExecContext<'_>,
 ) -> Result<TableDescriptor> {
     let is_type = |name: &str| catalog.user_type(whole.schema, name).is_some();
     let name = made_up(catalog, whole.schema, &whole.name, &[], "default", is_type);

@@ -65,7 +65,7 @@ impl RestoreSource {
     }
 
     /// Gives the partitions of a table the catalog entries of today, if an older build has stored it.
-    pub(super) async fn migrate(&mut self, table: Oid, cx: &ExecContext<'_>) -> Result<()> {
+    pub(super) async fn migrate(&mut self, table: Oid, cx: &mut ExecContext<'_>) -> Result<()> {
         let whole = self.catalog.table(table).filter(|table| self.catalog.is_unmigrated(table)).cloned();
         let Some(whole) = whole else { return Ok(()) };
         // They do not come back.

@@ -19,7 +19,9 @@ impl SqlNode {
             if placed.get(&range.range).and_then(|status| status.bytes).is_some_and(|bytes| bytes <= max) {
                 continue;
             }
-            let held = self.without_change_log(&range.spans).await?;
+            // The catalog does not tell yet which group such storage belongs to.
+            let unfinished = SpanSet::from_iter(self.db.unfinished_storage());
+            let held = self.without_change_log(&range.spans).await?.difference(&unfinished);
             let bytes = self.bytes(&held).await?;
             if bytes <= max {
                 continue;
