@@ -13,7 +13,7 @@ use super::vector_index::VectorIndex;
 use super::{nested, path_index};
 use crate::catalog::keys::key_kind_of;
 use crate::catalog::{CatalogSnapshot, Column, RowLayout, TableDescriptor, has_nested_key, storage_of};
-use crate::types::{self, Datum, Io, TypeRef};
+use crate::types::{self, Datum, EnumLabels, Io, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use std::sync::{Arc, OnceLock};
 use storage::engine::Span;
@@ -287,7 +287,7 @@ impl TableCodec {
         }
         let mut texts = vec![];
         let show = |ty: Oid, value: KeyDatum<'_>| -> Result<String> {
-            let value = match (value, self.user_types.labels(ty)) {
+            let value = match (value, self.labels(ty)) {
                 (KeyDatum::F32(order), Some(labels)) => labels.with_order(order).unwrap_or(Datum::Null),
                 (KeyDatum::Bytes(whole), _) if has_nested_key(ty, catalog) => {
                     nested::read_value(&whole, ty, catalog)?
@@ -390,6 +390,11 @@ impl TableCodec {
     pub(super) fn is_only_in_key(&self, column: usize) -> bool {
         let place = self.layouts.last().and_then(|current| current.place.get(column).copied().flatten());
         place.is_none() && self.key_columns().any(|own| own == column)
+    }
+
+    /// Of an enum that a column has.
+    pub(super) fn labels(&self, ty: Oid) -> Option<EnumLabels<'_>> {
+        self.user_types.labels(ty)
     }
 
     /// Appends the row bytes of the newest layout.

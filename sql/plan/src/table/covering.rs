@@ -7,10 +7,11 @@ use super::codec::{RowEncoder, position};
 use super::current::UserTypes;
 use super::value::{from_key, key_round_trips, phys_kind, set_row};
 use super::{IndexCodec, IndexSource, TableCodec};
-use crate::Result;
 use crate::catalog::{AccessMethod, CatalogSnapshot, IndexDescriptor, TableDescriptor};
 use crate::types::{Datum, TypeRef};
+use crate::{Result, SqlError};
 use std::sync::Arc;
+use storage::key::KeyDatum;
 use storage::row::{Layout, Presence, RowReader, RowWriter};
 use txn::KvBlock;
 
@@ -68,9 +69,12 @@ impl TableCodec {
             parts.any(|part| matches!(part.source, IndexSource::Column(own) if own == column))
         };
         wanted.iter().all(|&column| {
-            let is_there = is_indexed(column) || self.is_only_in_key(column);
+            let (ty, is_there) =
+                (self.column_type(column).oid, is_indexed(column) || self.is_only_in_key(column));
             let is_included = self.indexes[index].included.iter().any(|it| it.columns.contains(&column));
-            is_included || (is_there && key_round_trips(self.column_type(column).oid))
+            is_included
+                || (is_there && key_round_trips(ty))
+                || (is_indexed(column) && self.labels(ty).is_some())
         })
     }
 
@@ -112,11 +116,16 @@ impl TableCodec {
     ) -> Result<()> {
         for found in index.values(key) {
             let (part, value) = found?;
-            if let IndexSource::Column(column) = part.source
-                && columns.contains(&column)
-                && key_round_trips(self.column_type(column).oid)
-            {
-                encoder.set(column, &from_key(value, part.ty.oid)?);
+            let IndexSource::Column(column) = part.source else { continue };
+            let ty = self.column_type(column).oid;
+            match value {
+                _ if !columns.contains(&column) => {}
+                KeyDatum::F32(order) if let Some(labels) = self.labels(ty) => {
+                    // A label that is newer than the plan has a place that no older one had.
+                    encoder.set(column, &labels.with_order(order).ok_or_else(SqlError::schema_changed)?);
+                }
+                value if key_round_trips(ty) => encoder.set(column, &from_key(value, part.ty.oid)?),
+                _ => {}
             }
         }
         let Some(included) = &index.included else { return Ok(()) };
