@@ -163,6 +163,14 @@ async fn work_that_needs_the_session_stays_in_the_row_executor(client: &Client) 
     }
 }
 
+/// The batch executor would make the call for each row of `a`, before the join drops most of them.
+async fn calls_on_one_table_count_before_its_joins(client: &Client) {
+    let query = "select count(*) from t a join t b on b.plain = a.id
+                 where b.day < '2020-01-31' and b.plain + 0 < 20 and allowed(a.plain)";
+    let shown = plan(client, query).await;
+    assert!(shown.contains("Nested Loop"), "{shown}");
+}
+
 async fn a_subquery_without_an_equality_stays_in_the_row_executor(client: &Client) {
     let query = "select count(*) from generate_series(1, 1000) g
                  where not exists (select from t where day between date '2020-01-01' + g and date '2020-01-02' + g)";
@@ -255,6 +263,7 @@ async fn access_paths_and_executors_are_chosen_by_cost() {
     lookups_that_take_less_than_planning_the_joins_stay_in_the_row_executor(&client).await;
     a_scan_of_a_large_table_takes_longer_than_planning_the_joins(&client).await;
     work_that_needs_the_session_stays_in_the_row_executor(&client).await;
+    calls_on_one_table_count_before_its_joins(&client).await;
     a_subquery_without_an_equality_stays_in_the_row_executor(&client).await;
     a_rare_match_in_nested_subqueries_is_not_searched_row_by_row(&client).await;
     a_write_does_not_count_on_a_columnar_copy(&client).await;

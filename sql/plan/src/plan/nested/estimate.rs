@@ -4,7 +4,7 @@
 
 use super::from::Join;
 use super::order::Search;
-use super::path::distinct;
+use super::path::{EQUAL, distinct};
 use super::planner::{Cost, Demand, Planner};
 use super::source::JoinStep;
 use super::step::Steps;
@@ -32,6 +32,8 @@ pub(super) struct Estimate {
     /// Of the join, with what is evaluated for each of its rows.
     joined: Cost,
     joined_rows: f64,
+    /// The batch executor evaluates a predicate on one item before the joins: the most rows that reach a call there.
+    called_rows: f64,
     /// The rows of the result without its limit, and with it.
     all_rows: f64,
     limit: Option<f64>,
@@ -76,7 +78,7 @@ pub(super) fn cheapest(
             |first: &super::order::Partial| can_stop(first.presorted) && search.cost_of(first.cost) < whole;
         plan = search.run(&mut steps)?.filter(is_cheaper).unwrap_or(plan);
     }
-    let (mut finished, mut batch_cost) = (vec![], joined_rows * BATCH_ROW);
+    let (mut finished, mut batch_cost, mut called_rows) = (vec![], joined_rows * BATCH_ROW, 0.0_f64);
     for (at, joined) in plan.steps.iter().enumerate() {
         let is_repeated = demand.loops > 1.0 || plan.steps[..at].iter().any(|before| !before.path.is_single);
         let (step, of_batches) = steps.finish(joined, is_repeated)?;
@@ -84,6 +86,7 @@ pub(super) fn cheapest(
         batch_cost += of_batches + if joined.is_lateral(join) { outer_rows * BATCH_APPLY } else { 0.0 };
         // `of_batches` has one pass over the item.
         batch_cost += (outer_rows - 1.0) * steps.batch_cost_per_row(joined)?;
+        called_rows = called_rows.max(steps.called_rows(joined)?);
         finished.push(step);
     }
     let locks = join.items.iter().filter(|item| item.lock.is_some()).count();
@@ -100,6 +103,7 @@ pub(super) fn cheapest(
         Estimate {
             joined,
             joined_rows,
+            called_rows,
             all_rows,
             limit,
             match_probability,
@@ -173,13 +177,13 @@ impl Estimate {
         defers_inner: bool,
     ) {
         let outputs = if defers_inner { self.rows() / self.fraction(self.limit) } else { self.joined_rows };
-        let late = late.iter().map(|subplan| (subplan, self.joined_rows));
-        let all: Vec<_> = late.chain(inner.iter().map(|subplan| (subplan, outputs))).collect();
-        for (subplan, rows) in all {
+        let late = late.iter().map(|subplan| (subplan, self.joined_rows, self.called_rows));
+        let all: Vec<_> = late.chain(inner.iter().map(|subplan| (subplan, outputs, 0.0))).collect();
+        for (subplan, rows, called_rows) in all {
             self.joined.once += subplan.cost.once;
             self.joined.run += rows * (ROW + subplan.cost.startup + subplan.cost.run);
             let Some(query) = subplan.query() else {
-                self.batch_cost += rows
+                self.batch_cost += rows.max(called_rows * if subplan.guard.is_some() { EQUAL } else { 1.0 })
                     * match subplan.kind {
                         SubPlanKind::Function { has_own_session: true, .. } => BATCH_REQUEST,
                         _ => subplan.cost.run * BATCH_CALL,

@@ -1,6 +1,7 @@
 //! One item joined to those before it: which predicates it evaluates, and its lookups and hash table. The search meets the same
 //! predicates in many orders, so access paths are planned once for each.
 
+use super::calls::has_call;
 use super::equality::sides;
 use super::from::{Item, ItemKind, Items, Join, Predicate};
 use super::path::{Path, Paths, PlannedSubqueries, Request, work_tables};
@@ -8,6 +9,7 @@ use super::planner::{Cost, Planner};
 use super::source::{HashJoin, JoinStep, NestedSource, StepKind};
 use super::{all_of, constant};
 use crate::Result;
+use crate::bind::conjuncts_of;
 use crate::expr::Compiled;
 use crate::ir::{Expr, ExprKind, FromKind, Query, SortKey, rewrite};
 use crate::plan::cost::{BATCH_APPLY, BATCH_PAIR, ROW, ReaderKind};
@@ -235,6 +237,19 @@ impl<'s> Steps<'s> {
             cost: joined.cost,
         };
         Ok((step, whole.as_ref().unwrap_or(&joined.path).batch_cost))
+    }
+
+    /// The rows of a table under its local predicates, if WHERE calls a function on its columns alone. Otherwise 0.
+    pub(super) fn called_rows(&mut self, joined: &Joined) -> Result<f64> {
+        let (join, item) = (self.join, &self.join.items[joined.at]);
+        let is_own_call = |e: &Expr| has_call(e) && join.items_of(e) == 1 << joined.at;
+        if item.kind != ItemKind::Inner
+            || item.entry.kind.table().is_none()
+            || !join.late.iter().flat_map(conjuncts_of).any(is_own_call)
+        {
+            return Ok(0.0);
+        }
+        Ok(self.whole(joined)?.map_or(0.0, |whole| whole.table.rows))
     }
 
     /// What the batch executor would spend on an item for each row before it, because it cannot hash the item.
