@@ -9,8 +9,8 @@ use crate::expr::{CallContext, EvalContext};
 use crate::functions::set;
 use crate::ir::Query;
 use crate::plan::{
-    CallPlan, Calls, FunctionScan, NestedPlan, Plan, QueryPlan, RowPart, RowRun, Sizes, StableCalls,
-    has_empty_input, mixed_plan,
+    CallPlan, Calls, FunctionScan, NestedPlan, Plan, QueryPlan, RowPart, RowRun, Sizes, StableCall,
+    StableCalls, has_empty_input, mixed_plan,
 };
 use crate::row::nested::{self, Measurements, Outcome, Rows, ends_statement};
 use crate::statistics::Size;
@@ -213,8 +213,13 @@ async fn call_all(
     params.resize(calls.params, Datum::Null);
     for call in &calls.calls {
         let eval = EvalContext { call: CallContext::new(cx.info, &plan.catalog), params: &params };
-        let mut results = results_of(call, eval, cx).await?;
-        params.push(results.next().transpose()?.unwrap_or(Datum::Null));
+        let result = match call {
+            StableCall::Function(call) => {
+                results_of(call, eval, cx).await?.next().transpose()?.unwrap_or(Datum::Null)
+            }
+            StableCall::Value(value) => value.eval(&eval, &[])?,
+        };
+        params.push(result);
     }
     Ok(params)
 }

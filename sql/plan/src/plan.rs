@@ -139,7 +139,7 @@ pub use select::SelectPlan;
 pub use select::plan_select;
 pub(crate) use select::sequence_calls;
 pub use size::{Contents, Estimator, ItemSizes, TableSize, rows_of, table_size};
-pub use stable_calls::StableCalls;
+pub use stable_calls::{StableCall, StableCalls};
 pub use table_read::{Indexes, Reached, choose, has_volatile, reach, reach_as, reach_cheapest};
 pub use tables::locks_of;
 pub use tables::{Locks, TableUse};

@@ -3,16 +3,22 @@
 //!
 //! A call is taken if it is not volatile, reads no row, and a predicate compares a column with it. If one fails, the query
 //! runs as it is written, and so fails only if a row reaches the call.
+//!
+//! So is a subquery without FROM under OR, as in `owner = (SELECT current_setting('app.user')::int) OR …`. Elsewhere, or if it cannot
+//! fail, it is read first anyway (`nested::lift`).
 
 use super::call::CallPlan;
 use super::key_subquery::readers;
 use super::nested::parameter;
+use super::never_fails;
 use super::query::QueryPlan;
-use super::select::is_scalar;
+use super::select::{is_one_select, is_scalar};
 use crate::bind::same_expr;
 use crate::catalog::CatalogSnapshot;
-use crate::expr::EvalContext;
-use crate::ir::{CteBody, Distinct, Expr, ExprKind, FromItem, FromKind, Query, Rewrite, rewrite};
+use crate::expr::{Compiled, EvalContext, compile};
+use crate::ir::{
+    CteBody, Distinct, Expr, ExprKind, FromItem, FromKind, Query, Rewrite, SubqueryKind, rewrite,
+};
 use crate::{Oid, Result};
 
 /// A query has at most this many such calls. Further ones stay in their places.
@@ -23,11 +29,18 @@ pub struct StableCalls {
     /// The number of parameters that the query uses itself.
     pub params: usize,
     /// The arguments of a call may read the results of those before it.
-    pub calls: Vec<CallPlan>,
+    pub calls: Vec<StableCall>,
     /// The functions in the calls and their arguments.
     pub functions: Vec<Oid>,
     /// The query over their results.
     pub rest: QueryPlan,
+}
+
+#[derive(Debug)]
+pub enum StableCall {
+    Function(CallPlan),
+    /// The select list of a subquery.
+    Value(Compiled),
 }
 
 impl StableCalls {
@@ -39,6 +52,7 @@ impl StableCalls {
                 e.walk(&mut |e| match e.kind {
                     ExprKind::Param(number) => params = params.max(usize::from(number)),
                     ExprKind::Call { function, .. } => has_calls |= function >= Oid::FIRST_USER,
+                    ExprKind::Or(_) => has_calls = has_calls || rewrite::any(e, &|e| value_of(e).is_some()),
                     _ => {}
                 });
             });
@@ -75,7 +89,7 @@ impl StableCalls {
 struct CallFinder<'c> {
     catalog: &'c CatalogSnapshot,
     params: usize,
-    calls: Vec<(Expr, CallPlan)>,
+    calls: Vec<(Expr, StableCall)>,
 }
 
 impl CallFinder<'_> {
@@ -97,7 +111,7 @@ impl CallFinder<'_> {
             self.query(&mut set_op.right)?;
         }
         query.from.iter_mut().try_for_each(|item| self.join(item))?;
-        query.filter.iter_mut().try_for_each(|filter| self.predicate(filter))?;
+        query.filter.iter_mut().try_for_each(|filter| self.predicate(filter, false))?;
         if has_subquery_in_key(query) {
             return Ok(());
         }
@@ -108,10 +122,14 @@ impl CallFinder<'_> {
         let FromItem::Join { left, right, on, .. } = item else { return Ok(()) };
         self.join(left)?;
         self.join(right)?;
-        on.iter_mut().try_for_each(|on| self.predicate(on))
+        on.iter_mut().try_for_each(|on| self.predicate(on, false))
     }
 
-    fn predicate(&mut self, e: &mut Expr) -> Result<()> {
+    fn predicate(&mut self, e: &mut Expr, is_under_or: bool) -> Result<()> {
+        let is_under_or = is_under_or || matches!(e.kind, ExprKind::Or(_));
+        if is_under_or {
+            self.subquery_operands(e)?;
+        }
         match &mut e.kind {
             ExprKind::And(parts) | ExprKind::Or(parts) => {
                 // The constant in `$1 IS NULL OR a = f($1)` may make the call needless.
@@ -119,9 +137,9 @@ impl CallFinder<'_> {
                 if parts.iter().any(is_constant) {
                     return Ok(());
                 }
-                return parts.iter_mut().try_for_each(|part| self.predicate(part));
+                return parts.iter_mut().try_for_each(|part| self.predicate(part, is_under_or));
             }
-            ExprKind::Not(arg) => return self.predicate(arg),
+            ExprKind::Not(arg) => return self.predicate(arg, is_under_or),
             ExprKind::Call { operator, args, .. }
                 if *operator != Oid::NONE && args.iter().any(reads_rows) =>
             {
@@ -152,16 +170,74 @@ impl CallFinder<'_> {
         if !is_stable || e.ty.oid == Oid::RECORD || !args.iter().all(is_scalar) {
             return Ok(());
         }
-        let at = self.calls.iter().position(|(known, _)| same_expr(known, e)).unwrap_or(self.calls.len());
-        if at == MAX_CALLS {
-            return Ok(());
+        let call = StableCall::Function(CallPlan::new(*function, args)?);
+        if let Some(result) = self.result_of(e, call)? {
+            e.kind = result;
         }
-        if at == self.calls.len() {
-            self.calls.push((e.clone(), CallPlan::new(*function, args)?));
-        }
-        e.kind = parameter(self.params + at)?;
         Ok(())
     }
+
+    /// Replaces the subqueries without FROM that a column is compared with.
+    fn subquery_operands(&mut self, e: &mut Expr) -> Result<()> {
+        let operands: Vec<&mut Expr> = match &mut e.kind {
+            ExprKind::Call { operator, args, .. }
+                if *operator != Oid::NONE && args.iter().any(reads_column) =>
+            {
+                args.iter_mut().collect()
+            }
+            ExprKind::ArrayOp { left, array, .. } if reads_column(left) => vec![array],
+            _ => return Ok(()),
+        };
+        for operand in operands {
+            let is_stable = |value: &&Expr| value.properties(Some(self.catalog)).allows(Rewrite::Move);
+            let Some(mut value) = value_of(operand).filter(is_stable).cloned() else { continue };
+            let known = self.calls.len();
+            self.operand(&mut value)?;
+            let result = match &value.kind {
+                ExprKind::Param(_) => Some(value.kind.clone()),
+                _ if is_scalar(&value) => {
+                    self.result_of(&value, StableCall::Value(compile(&value, &|_| None)?))?
+                }
+                _ => None,
+            };
+            match result {
+                Some(result) => operand.kind = result,
+                None => self.calls.truncate(known),
+            }
+        }
+        Ok(())
+    }
+
+    /// The parameter that has the result of a call. `None`: there are too many.
+    fn result_of(&mut self, e: &Expr, call: StableCall) -> Result<Option<ExprKind>> {
+        let at = self.calls.iter().position(|(known, _)| same_expr(known, e)).unwrap_or(self.calls.len());
+        if at == MAX_CALLS {
+            return Ok(None);
+        }
+        if at == self.calls.len() {
+            self.calls.push((e.clone(), call));
+        }
+        parameter(self.params + at).map(Some)
+    }
+}
+
+/// The expression of `(SELECT expression)`, if it reads no row and may fail.
+fn value_of(e: &Expr) -> Option<&Expr> {
+    let ExprKind::Subquery(subquery) = &e.kind else { return None };
+    let (SubqueryKind::Scalar, query @ Query { filter: None, limit: None, offset: None, .. }) =
+        (&subquery.kind, &subquery.query)
+    else {
+        return None;
+    };
+    let [target] = &query.targets[..] else { return None };
+    let is_bare =
+        is_one_select(query) && query.ranges.is_empty() && query.order_by.is_empty() && !query.of_function;
+    (is_bare && e.ty.oid != Oid::RECORD && !reads_rows(&target.expr) && !never_fails(query))
+        .then_some(&target.expr)
+}
+
+fn reads_column(e: &Expr) -> bool {
+    rewrite::any(e, &|e| matches!(e.kind, ExprKind::Column(_)))
 }
 
 /// An output is matched with a grouping or sort key by its expression, so it cannot change alone.
