@@ -125,6 +125,7 @@ async fn access_paths(client: &Client) {
         (200, "tenant = 7 and words @@ 'w7'", "1"),
         (20, "code like 'c899%'", "11"),
         (20, "not (id < 10 or id > 19 or tenant = 15)", "9"),
+        (200, "tenant = (select current_setting('extra_float_digits')::int) or number = 5", "91"),
     ] {
         assert_eq!(
             within(client, max, &format!("select count(*) from ticket where {predicate}")).await,
@@ -147,6 +148,16 @@ async fn batch_executor(client: &Client) {
     let ranked = "select ts_headline('simple', 'w' || id, q) from ticket, to_tsquery('simple', 'w7') q where words @@ q
                   order by ts_rank(words, q), id limit 2";
     assert_eq!(within(client, 100, ranked).await, ["<b>w7</b>", "w108"]);
+    for predicate in [
+        "exists (select from generate_series(3, 4) g where g = p.id)",
+        "p.id = 3 or exists (select from generate_series(4, 4) g where g = p.id)",
+    ] {
+        let lateral = format!(
+            "select sum(t.id) from (select * from person p where {predicate}) p
+             left join lateral (select id from ticket where number = p.id limit 5) t on true"
+        );
+        assert_eq!(within(client, 1010, &lateral).await, ["7"]);
+    }
     let sorted =
         plan(client, "select id from person order by length(name), twice(id), rank() over (order by id)")
             .await;

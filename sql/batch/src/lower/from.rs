@@ -102,16 +102,7 @@ impl Lowerer {
             Some(rel) => rel,
             None => self.one_row()?,
         };
-        let (plain, others): (Vec<Expr>, Vec<Expr>) =
-            cx.conjuncts.into_iter().partition(|e| !has_subquery(e) && !self.is_pinned_predicate(e));
-        let (mut rel, mut pinned) = (self.filter(rel, &plain)?, vec![]);
-        for conjunct in others {
-            match self.as_semi_join(&conjunct, query)? {
-                Some((inner, kind)) => rel = self.semi_join(rel, inner, kind)?,
-                None if self.is_pinned_predicate(&conjunct) => pinned.push(conjunct),
-                None => rel = self.filter(rel, &[conjunct])?,
-            }
-        }
+        let (mut rel, pinned) = self.restrict(rel, cx.conjuncts, query)?;
         if let Some(ordinal) = cx.ordinal {
             rel.plan = self.restore_order(rel.plan, ordinal)?;
             rel.scope.is_ordered = true;
@@ -120,6 +111,26 @@ impl Lowerer {
             rel = self.in_index_order(rel, query, filter.as_ref())?;
         }
         self.filter(rel, &pinned)
+    }
+
+    /// Applies conjuncts of WHERE, those with subqueries last. Returns the pinned ones, which are left to the caller.
+    pub(super) fn restrict(
+        &mut self,
+        rel: Rel,
+        conjuncts: Vec<Expr>,
+        query: &Query,
+    ) -> Result<(Rel, Vec<Expr>)> {
+        let (plain, others): (Vec<Expr>, Vec<Expr>) =
+            conjuncts.into_iter().partition(|e| !has_subquery(e) && !self.is_pinned_predicate(e));
+        let (mut rel, mut pinned) = (self.filter(rel, &plain)?, vec![]);
+        for conjunct in others {
+            match self.as_semi_join(&conjunct, query)? {
+                Some((inner, kind)) => rel = self.semi_join(rel, inner, kind)?,
+                None if self.is_pinned_predicate(&conjunct) => pinned.push(conjunct),
+                None => rel = self.filter(rel, &[conjunct])?,
+            }
+        }
+        Ok((rel, pinned))
     }
 
     /// One row without columns.

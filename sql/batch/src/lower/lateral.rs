@@ -28,6 +28,7 @@ impl Lowerer {
         cx: &mut FromCx,
     ) -> Result<Rel> {
         let inner = matches!(kind, JoinKind::Cross | JoinKind::Inner);
+        let left = if filterable { self.restrict_early(left, query, cx)? } else { left };
         match item {
             // a × (b ⋈ c) is (a × b) ⋈ c, when b is not the side that may be missing.
             FromItem::Join { kind: join, left: first, right: second, on: condition, .. }
@@ -58,6 +59,21 @@ impl Lowerer {
                 _ => Err(SqlError::internal("RIGHT or FULL JOIN with a lateral reference")),
             },
         }
+    }
+
+    /// Applies the conjuncts that read only `left`, if one has a subquery. DataFusion pushes no such conjunct down, so the lateral
+    /// item would run for rows that it rejects.
+    fn restrict_early(&mut self, left: Rel, query: &Query, cx: &mut FromCx) -> Result<Rel> {
+        let (mut due, mut later) = (vec![], vec![]);
+        for conjunct in &cx.conjuncts {
+            let is_due = !self.is_pinned(conjunct) && covers(&left, conjunct)?;
+            if is_due { &mut due } else { &mut later }.push(conjunct.clone());
+        }
+        if !due.iter().any(has_subquery) {
+            return Ok(left);
+        }
+        cx.conjuncts = later;
+        Ok(self.restrict(left, due, query)?.0)
     }
 
     /// Applies the predicate of an inner join, with its subqueries.
@@ -122,20 +138,10 @@ impl Lowerer {
             })?;
             let mut values = vec![];
             for subquery in found {
-                let mut reads = vec![];
-                rewrite::expr(&mut subquery.clone(), 0, &mut |e, depth| {
-                    if let ExprKind::Column(c) = &e.kind
-                        && c.levels_up == depth
-                    {
-                        reads.push(ColumnRef { levels_up: 0, ..*c });
-                    }
-                    Ok(())
-                })?;
-                let covers = |rel: &Rel| reads.iter().all(|c| rel.scope.get(*c).is_ok());
                 let mut value = [subquery];
-                if covers(&left) {
+                if covers(&left, &value[0])? {
                     left = self.subqueries(left, &mut value)?;
-                } else if covers(&right) {
+                } else if covers(&right, &value[0])? {
                     right = self.subqueries(right, &mut value)?;
                 } else {
                     return Err(SqlError::not_built(
@@ -155,6 +161,20 @@ impl Lowerer {
         }
         Ok((left, right))
     }
+}
+
+/// Whether the rows have all columns of their query that an expression reads, also in its subqueries.
+fn covers(rel: &Rel, e: &Expr) -> Result<bool> {
+    let mut has_all = true;
+    rewrite::expr(&mut e.clone(), 0, &mut |e, depth| {
+        if let ExprKind::Column(c) = &e.kind
+            && c.levels_up == depth
+        {
+            has_all &= rel.scope.get(ColumnRef { levels_up: 0, ..*c }).is_ok();
+        }
+        Ok(())
+    })?;
+    Ok(has_all)
 }
 
 /// Whether an item reads columns of items outside of it.
