@@ -6,6 +6,7 @@
 mod number;
 
 use super::column::ColumnReader;
+use super::dictionary::map_distinct;
 use super::env::QueryEnv;
 use crate::plan::order::{KeyClass, key_class};
 use crate::resources::error::to_df;
@@ -75,6 +76,10 @@ impl KeyFunction {
         if self.ty == Oid::NUMERIC {
             return numeric_keys(array);
         }
+        map_distinct(array, |values| self.encoded(values))
+    }
+
+    fn encoded(&self, array: &ArrayRef) -> Result<ArrayRef> {
         let reader = ColumnReader::new(array, self.ty)?;
         let mut builder = BinaryViewBuilder::with_capacity(array.len());
         let (mut key, mut bytes) = (vec![], 0);

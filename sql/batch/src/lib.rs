@@ -5,6 +5,7 @@
 //!    values as constants.
 //! 2. `lower` makes a plan of DataFusion from the tree: columns named by id, casts explicit.
 //!    `vector` (column by column), `scalar` (row by row), `guarded`, `key`, `aggregate` are our functions in that plan.
+//!    `dictionary`: those that go row by row see each distinct value once.
 //! 3. `physical` optimises it and makes operators: DataFusion's, `leaf` (tables, VALUES, functions),
 //!    `apply` with `subplan` (subqueries), `unary` with `window`, `recursive`, `shared` (CTEs),
 //!    `lock_rows` (FOR UPDATE and its relatives), `rounds` (partition by partition).
@@ -34,6 +35,7 @@ pub mod columnar;
 mod decimal;
 mod decode;
 mod demand;
+mod dictionary;
 mod distribute;
 mod env;
 mod estimate;

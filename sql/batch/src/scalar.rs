@@ -2,16 +2,16 @@
 //! columns that it reads, so that every path gives the same values and errors.
 
 use super::column::{ColumnReader, ValueBuilder, arrow_type, scalar_of};
+use super::dictionary::map_distinct;
 use super::env::QueryEnv;
 use super::slice::check_column;
 use crate::expr::{Compiled, compile};
 use crate::ir::{ColumnRef, Expr};
-use crate::plan::order::is_enum;
 use crate::resources::bytes_of;
 use crate::resources::error::to_df;
 use crate::types::Datum;
 use crate::{Oid, Result};
-use datafusion::arrow::array::{ArrayRef, AsArray};
+use datafusion::arrow::array::ArrayRef;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::Result as DfResult;
 use datafusion::common::tree_node::TreeNode;
@@ -22,7 +22,6 @@ use datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
-use std::collections::hash_map::Entry;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -145,24 +144,6 @@ impl RowExpression {
             }
             return builder.finish();
         }
-        if let ([reader], [ty], false) = (&readers[..], &self.source.args[..], self.source.volatile)
-            && let Some(labels) = arrays[0].as_binary_view_opt()
-            && is_enum(*ty, &self.env.catalog)
-        {
-            let mut results = FxHashMap::<Option<&[u8]>, Datum>::default();
-            for (at, label) in labels.iter().enumerate() {
-                check_column(at, builder.bytes())?;
-                let result = match results.entry(label) {
-                    Entry::Occupied(known) => known.into_mut(),
-                    Entry::Vacant(new) => {
-                        self.env.cancel.check()?;
-                        new.insert(self.compiled.eval(&eval, &[reader.get(at)?])?)
-                    }
-                };
-                builder.push(result)?;
-            }
-            return builder.finish();
-        }
         for at in 0..rows {
             self.env.cancel.check()?;
             check_column(at, builder.bytes())?;
@@ -219,7 +200,13 @@ impl ScalarUDFImpl for RowExpression {
         let once = !self.source.volatile && args.args.iter().all(|a| matches!(a, ColumnarValue::Scalar(_)));
         let rows = if once { 1 } else { args.number_rows };
         let arrays = args.args.iter().map(|a| a.to_array(rows)).collect::<DfResult<Vec<_>>>()?;
-        let array = self.rows(&arrays, rows).map_err(to_df)?;
+        let array = match &arrays[..] {
+            [only] if !self.source.volatile => {
+                map_distinct(only, |values| self.rows(std::slice::from_ref(values), values.len()))
+            }
+            _ => self.rows(&arrays, rows),
+        };
+        let array = array.map_err(to_df)?;
         Ok(match once {
             true => ColumnarValue::Scalar(scalar_of(&array).map_err(to_df)?),
             false => ColumnarValue::Array(array),

@@ -79,7 +79,7 @@ pub fn group_class(ty: TypeRef, catalog: &CatalogSnapshot) -> Result<KeyClass> {
     }
 }
 
-pub fn is_enum(ty: Oid, catalog: &CatalogSnapshot) -> bool {
+fn is_enum(ty: Oid, catalog: &CatalogSnapshot) -> bool {
     catalog.type_by_oid(ty).is_some_and(|ty| ty.enum_labels().is_some())
 }
 
