@@ -18,7 +18,7 @@ use crate::exec::write::Hold;
 use crate::syntax::access::RoleName;
 use crate::syntax::ddl::{AlterAction, ObjectKind};
 use crate::{Oid, Result, SqlError, SqlState};
-use sqlparser::ast::{Ident, ObjectName};
+use sqlparser::ast::{Ident, ObjectName, TableConstraint};
 use txn::TableMode;
 
 pub(super) async fn relation(
@@ -78,7 +78,7 @@ pub(super) async fn relation(
 /// The `pass` of ALTER COLUMN TYPE.
 const RETYPING: u8 = 1;
 
-/// PostgreSQL's order of the actions of one statement: drops precede additions, and columns precede their constraints.
+/// PostgreSQL's order of the actions of one statement: drops precede additions, columns their constraints, and keys the foreign keys.
 pub(super) fn pass(action: &AlterAction) -> u8 {
     match action {
         AlterAction::DropColumn { .. }
@@ -90,7 +90,9 @@ pub(super) fn pass(action: &AlterAction) -> u8 {
         AlterAction::SetType { .. } => RETYPING,
         AlterAction::AddColumn { .. } => 2,
         AlterAction::Default { .. } | AlterAction::NotNull { .. } | AlterAction::AddNotNull(_) => 3,
-        AlterAction::AddConstraint { .. } => 5,
+        AlterAction::AddConstraint { constraint, .. } => {
+            5 + u8::from(matches!(**constraint, TableConstraint::ForeignKey(_)))
+        }
         _ => 4,
     }
 }
