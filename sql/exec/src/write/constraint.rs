@@ -2,7 +2,7 @@
 
 use crate::access::ExecContext;
 use crate::catalog::store::descriptor_key;
-use crate::catalog::{CatalogSnapshot, Column, TableDescriptor, schema_name};
+use crate::catalog::{CatalogSnapshot, Column, IndexState, TableDescriptor, schema_name};
 use crate::expr::EvalContext;
 use crate::plan::{ChildTable, ModifyPlan, Plan};
 use crate::privilege::disclosure::VisibleColumns;
@@ -16,7 +16,8 @@ use txn::{Key, LatestSource};
 /// Requires the target's descriptor to stay as the plan knows it until the commit. The lock of the table,
 /// which the statement took before, lets a DDL wait instead.
 pub async fn pin_schema(plan: &Plan, modify: &ModifyPlan, cx: &mut ExecContext<'_>) -> Result<()> {
-    pin_table(&plan.catalog, &modify.codec.table, cx).await
+    pin_table(&plan.catalog, &modify.codec.table, cx).await?;
+    reject_moved_links(&plan.catalog, modify, cx)
 }
 
 /// The same for a table as `catalog` has it.
@@ -80,6 +81,43 @@ fn reject_other_indexes(
         indexes.chain(shadow_table).filter(|(oid, _)| others(oid)).collect()
     };
     if all(planned) == all(&newest) { Ok(()) } else { Err(SqlError::schema_changed()) }
+}
+
+/// `reject_moved` for the tables at the other ends of the target's foreign keys.
+pub(super) fn reject_moved_links(
+    planned: &CatalogSnapshot,
+    modify: &ModifyPlan,
+    cx: &ExecContext<'_>,
+) -> Result<()> {
+    let parents = modify.references.iter().map(|link| &link.parent);
+    let children = modify.referenced_by.iter().map(|link| &link.child);
+    parents.chain(children).try_for_each(|codec| reject_moved(planned, &codec.table, cx))
+}
+
+/// A foreign key is checked against the newest rows, whatever the snapshot. They are not where an older catalog looks for them if
+/// their table has been truncated or rewritten since, or has lost an index.
+pub(super) fn reject_moved(
+    planned: &CatalogSnapshot,
+    table: &TableDescriptor,
+    cx: &ExecContext<'_>,
+) -> Result<()> {
+    if cx.node.catalog.last_published() == planned.version.0 {
+        return Ok(());
+    }
+    let Some(newest) = cx.node.catalog.snapshot(table.database).filter(|it| it.version > planned.version)
+    else {
+        return Ok(());
+    };
+    let is_own = |oid: Oid| cx.txn.catalog().changes().iter().any(|change| change.oid() == oid);
+    let has_moved =
+        !is_own(table.oid) && newest.table(table.oid).is_some_and(|now| now.storage_id != table.storage_id);
+    let readable = |catalog: &CatalogSnapshot| -> SmallVec<(Oid, u32), 8> {
+        let public = catalog.indexes_of(table.oid).filter(|index| index.state == IndexState::Public);
+        public.map(|index| (index.oid, index.number)).collect()
+    };
+    let left = readable(&newest);
+    let has_lost_index = readable(planned).iter().any(|index| !is_own(index.0) && !left.contains(index));
+    if has_moved || has_lost_index { Err(SqlError::schema_changed()) } else { Ok(()) }
 }
 
 /// Where a row is written: to the table that a statement names, or to a child table.

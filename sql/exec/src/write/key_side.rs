@@ -3,6 +3,7 @@
 //! A statement has locked the partitioned table. A leaf is locked when it is first looked into; if its schema is then no longer
 //! the one that the statement knows, the search restarts by the newest catalog.
 
+use super::constraint::reject_moved;
 use super::key_value::as_key;
 use crate::access::newest::catch_up;
 use crate::access::{ExecContext, lock_relation};
@@ -234,7 +235,8 @@ async fn enter(table: &TableDescriptor, cx: &mut ExecContext<'_>) -> Result<()> 
         let wait = WaitPolicy::Wait { timeout: cx.info.lock_timeout() };
         lock_relation(cx, &table.name, object, TableMode::RowShare, wait).await?;
     }
-    reject_newer(descriptor_key(table.database, table.oid).into(), cx).await
+    reject_newer(descriptor_key(table.database, table.oid).into(), cx).await?;
+    reject_moved(cx.txn.catalog().snapshot(), table, cx)
 }
 
 async fn reject_newer(row: Key, cx: &mut ExecContext<'_>) -> Result<()> {

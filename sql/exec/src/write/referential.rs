@@ -246,6 +246,13 @@ impl Firing<'_, '_> {
         let object = LockObject::Table { database: child.database.0, table: table.0 };
         let wait = WaitPolicy::Wait { timeout: self.cx.info.lock_timeout() };
         lock_relation(self.cx, &child.name, object, TableMode::RowExclusive, wait).await?;
+        // Its changed rows are looked for in these.
+        for table in rule.plan.referenced_by.iter().map(|link| &link.child.table) {
+            let object = LockObject::Table { database: table.database.0, table: table.oid.0 };
+            if !self.cx.txn.open(self.cx.node).try_lock_table(object, TableMode::RowShare) {
+                lock_relation(self.cx, &table.name, object, TableMode::RowShare, wait).await?;
+            }
+        }
         constraint::pin_schema(self.plan, &rule.plan, self.cx).await?;
         self.rules.insert(table, rule.clone());
         Ok(rule)

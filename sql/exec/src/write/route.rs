@@ -4,7 +4,7 @@
 //! users of the others. A partition may thus have changed while the statement ran. Under READ COMMITTED the row is then
 //! rerouted with the newest catalog.
 
-use super::constraint::{partition_violation, pin_table};
+use super::constraint::{partition_violation, pin_table, reject_moved_links};
 use crate::access::newest::catch_up;
 use crate::access::{ExecContext, lock_relation};
 use crate::catalog::{CatalogSnapshot, IndexColumn, TableDescriptor, schema_name};
@@ -117,6 +117,7 @@ impl Router {
     ) -> Result<()> {
         let table = &child_table.plan.codec.table;
         pin_table(&partition_tree.catalog, table, cx).await?;
+        reject_moved_links(&partition_tree.catalog, &child_table.plan, cx)?;
         self.held.insert(table.oid);
         Ok(())
     }
