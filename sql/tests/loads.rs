@@ -148,6 +148,23 @@ async fn constraints_see_the_earlier_runs() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn its_own_runs_are_no_conflict_at_the_commit() {
+    let (node, mut client) = start_keeping_history().await;
+    client.rows("CREATE TABLE p (k int PRIMARY KEY); INSERT INTO p SELECT generate_series(1, 50000)").await;
+    for before in [
+        "CREATE TABLE c (k int REFERENCES t)",
+        "ALTER TABLE t ADD FOREIGN KEY (k) REFERENCES p; DELETE FROM p WHERE k = 47000; INSERT INTO p VALUES (47000)",
+        "ALTER TABLE t ADD EXCLUDE (n WITH =)",
+        "ALTER TABLE t ADD EXCLUDE USING gist (int4range(k, k + 1) WITH &&)",
+    ] {
+        let text = format!("BEGIN; {CREATE}; {before}; {FILL}; COMMIT");
+        assert!(in_place(&node, &mut client, &text).await > LOADED_BYTES, "{text}");
+        assert_eq!(client.rows("SELECT count(*) FROM t").await, "50000", "{text}");
+        client.rows("DROP TABLE t CASCADE").await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_rollback_erases_the_rows_at_once() {
     let (node, mut client) = start_keeping_history().await;
     client.rows(&format!("{CREATE}; INSERT INTO t VALUES (1, 1, 'kept')")).await;
@@ -183,8 +200,8 @@ async fn the_collector_spares_an_open_load_and_removes_the_record_of_a_failed_on
 async fn a_snapshot_from_before_the_commit_sees_no_row() {
     let (node, mut loader) = start_keeping_history().await;
     let mut reader = Client::new(&node, &sessions(), "postgres");
-    loader.rows(&format!("{CREATE}; CREATE TABLE other (k int)")).await;
-    assert!(in_place(&node, &mut loader, &format!("BEGIN; TRUNCATE t; {FILL}")).await > LOADED_BYTES);
+    loader.rows(&format!("{CREATE}; CREATE TABLE other (k int); CREATE TABLE c (k int REFERENCES t)")).await;
+    assert!(in_place(&node, &mut loader, &format!("BEGIN; TRUNCATE t, c; {FILL}")).await > LOADED_BYTES);
     reader.rows("BEGIN ISOLATION LEVEL REPEATABLE READ; TABLE other").await;
     loader.rows("COMMIT; ANALYZE t; SELECT sum(n) FROM t; SELECT n FROM t WHERE k = 47000").await;
     // The write gives the reader the newest catalog, and so the new storage.
@@ -194,6 +211,13 @@ async fn a_snapshot_from_before_the_commit_sees_no_row() {
         assert_eq!(reader.rows("SELECT count(*), sum(n) FROM t").await, "1|0");
         assert_eq!(reader.rows("SELECT n FROM t WHERE k = 47000").await, "");
         assert_eq!(reader.rows("UPDATE t SET n = 0 WHERE k = 47000 RETURNING k").await, "");
+    }
+    for (text, code) in [
+        ("INSERT INTO t VALUES (47000, 0, '') ON CONFLICT DO NOTHING", "40001"),
+        ("INSERT INTO c VALUES (47000)", "23503"),
+    ] {
+        assert_eq!(reader.error(&format!("SAVEPOINT a; {text}")).await, code, "{text}");
+        reader.rows("ROLLBACK TO a").await;
     }
     reader.rows("COMMIT").await;
     assert_eq!(reader.rows("SELECT count(*) FROM t").await, "50001");

@@ -150,8 +150,10 @@ async fn stamp(txn: &Transaction, large: &Large, reserved_lsns: u64) -> Result<T
 
 /// Step 4, of what is in memory and of what is in the spill area.
 async fn validate_required(txn: &mut Transaction, large: &Arc<Large>, ts: Ts) -> Result<()> {
-    let (db, required, spans) =
+    let (db, mut required, mut spans) =
         (txn.db.clone(), txn.take_required(), std::mem::take(&mut txn.required_spans));
+    required.retain(|(key, _)| !large.is_only_writer_of(key));
+    spans.retain(|required| !large.is_only_writer_of(&required.span.lo));
     let mut written = large.spans();
     written.retain(|span| spans.iter().any(|required| required.span.meets(span)));
     db.catch_up(&written).await?;

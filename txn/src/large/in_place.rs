@@ -70,6 +70,11 @@ impl Large {
         in_place.ts_below(limit).filter(|_| in_place.extent.meets(span))
     }
 
+    /// Whether a key lies in storage with runs in place. All versions there are its own, so no read of them needs validation.
+    pub(super) fn is_only_writer_of(&self, key: &[u8]) -> bool {
+        self.in_place.read().storages.iter().any(|(span, _)| span.contains(key))
+    }
+
     /// The storages that have runs in place, and whether a commit of the transaction keeps each.
     pub(crate) fn storages(&self) -> Vec<(Span, bool)> {
         self.in_place.read().storages.iter().map(|(span, at)| (span.clone(), self.keeps(*at))).collect()
@@ -82,6 +87,11 @@ impl Transaction {
         if self.db.backend.loads_files() {
             self.new_storages.push(storage);
         }
+    }
+
+    /// Whether the statement's snapshot is too old for a committed version. One that was written in place is older than its commit.
+    pub fn is_after_snapshot(&self, key: &[u8], version: Ts) -> bool {
+        version > self.statement_ts() || self.db.participant.loaded.hides(key, self.statement_ts())
     }
 
     /// Whether a run of keys from one index may be written in place.

@@ -93,7 +93,7 @@ fn check_reads(db: &TxnDb, large: &Large, kind: Kind, span: &Span, ts: Ts) -> Re
         let newest =
             super::newest(&unresolved, &snapshot, (key, ts), ReadMode::Block, committed.newest(key)?)?;
         let required = spilled.iter().filter(counts).filter_map(|spilled| spilled.require);
-        if let Some(require) = required.reduce(Require::and) {
+        if let Some(require) = required.reduce(Require::and).filter(|_| !large.is_only_writer_of(key)) {
             check_required(&Key::copy_from_slice(key), &newest, require)?;
         }
         spill_area.advance()?;

@@ -31,11 +31,13 @@ pub(crate) struct HeldLock {
     /// The mode, and the version that the row's leader has sent. Nobody else can change the row under that mode.
     kept: Option<Box<(LockMode, Newest)>>,
     _exclusion: Option<Exclusion>,
+    /// See `lock_prefix`.
+    pub(super) is_prefix: bool,
 }
 
 impl HeldLock {
     pub(super) fn of_row(key: &Key, before: Modes) -> HeldLock {
-        HeldLock { key: key.clone(), require: None, before, kept: None, _exclusion: None }
+        HeldLock { key: key.clone(), require: None, before, kept: None, _exclusion: None, is_prefix: false }
     }
 }
 
@@ -106,6 +108,14 @@ impl Transaction {
         Ok(self.require_newest(key, LockMode::Update, sent).await?.row)
     }
 
+    /// Excludes others that lock the same beginning of keys, but no writer of those keys. The lock stays in memory: in a spill
+    /// area, no key may begin with another.
+    pub async fn lock_prefix(&mut self, prefix: &Key, timeout: Option<Duration>) -> Result<()> {
+        self.hold(prefix, LockMode::Update, WaitPolicy::Wait { timeout }).await?;
+        self.locks.last_mut().expect("just taken").is_prefix = true;
+        Ok(())
+    }
+
     /// Waits for transactions that are inserting or deleting a key, and returns its newest row, own writes included.
     /// A key without a row stays locked, for an insert. A key with a row does not.
     pub async fn lock_if_absent(&mut self, key: &Key, timeout: Option<Duration>) -> Result<Option<Bytes>> {
@@ -149,9 +159,7 @@ impl Transaction {
 
     async fn look_at_locked(&mut self, key: &Key, mode: LockMode, sent: Option<Newest>) -> Result<Locked> {
         let newest = self.require_newest(key, mode, sent).await?;
-        let snapshot = self.statement_ts();
-        let changed =
-            newest.ts > snapshot || self.db.participant.loaded.hides(key, snapshot) && newest.row.is_some();
+        let changed = newest.ts > Ts::ZERO && self.is_after_snapshot(key, newest.ts);
         if changed && self.options.isolation.keeps_snapshot() && !needs_only_row(mode, &newest) {
             return Err(Error::WriteConflict { key: key.clone() });
         }
@@ -247,7 +255,14 @@ impl Transaction {
         if let Some(Grant { before, .. }) = granted
             && !before.contains(mode.into())
         {
-            self.locks.push(HeldLock { key, require: None, before, kept: None, _exclusion: exclusion });
+            self.locks.push(HeldLock {
+                key,
+                require: None,
+                before,
+                kept: None,
+                _exclusion: exclusion,
+                is_prefix: false,
+            });
         }
         Ok(())
     }
@@ -258,7 +273,14 @@ impl Transaction {
         let exclusion = (mode == TableMode::AccessExclusive).then(|| Exclusion::new(&self.db));
         let Some(before) = self.db.try_acquire(self.id, table, &key, mode.into()) else { return false };
         if !before.contains(mode.into()) {
-            self.locks.push(HeldLock { key, require: None, before, kept: None, _exclusion: exclusion });
+            self.locks.push(HeldLock {
+                key,
+                require: None,
+                before,
+                kept: None,
+                _exclusion: exclusion,
+                is_prefix: false,
+            });
         }
         true
     }
@@ -278,7 +300,14 @@ impl Transaction {
         let exclusive = modes.contains(TableMode::AccessExclusive.into());
         let exclusion = exclusive.then(|| Exclusion::new(&self.db));
         self.db.participant.locks.force(self.id, &key, modes);
-        self.locks.push(HeldLock { key, require, before: Modes::NONE, kept: None, _exclusion: exclusion });
+        self.locks.push(HeldLock {
+            key,
+            require,
+            before: Modes::NONE,
+            kept: None,
+            _exclusion: exclusion,
+            is_prefix: false,
+        });
     }
 
     /// Takes a lock again that was held before a restart. `false`: another holder conflicts.
@@ -287,7 +316,14 @@ impl Transaction {
         let exclusion = exclusive.then(|| Exclusion::new(&self.db));
         let granted = self.db.participant.locks.try_acquire(self.id, &key, modes);
         let Some(before) = granted.map(|granted| granted.before) else { return false };
-        self.locks.push(HeldLock { key, require, before, kept: None, _exclusion: exclusion });
+        self.locks.push(HeldLock {
+            key,
+            require,
+            before,
+            kept: None,
+            _exclusion: exclusion,
+            is_prefix: false,
+        });
         true
     }
 }

@@ -50,7 +50,7 @@ impl Transaction {
         let few = self.locks.len() <= self.db.limits.few_locks;
         let mut stays = FxHashSet::default();
         for (at, held) in self.locks.iter().enumerate().rev() {
-            if LockObject::of_key(&held.key).is_some() {
+            if held.is_prefix || LockObject::of_key(&held.key).is_some() {
                 continue;
             }
             let behind =

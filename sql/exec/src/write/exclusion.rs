@@ -364,12 +364,11 @@ pub(super) async fn require(cx: &mut ExecContext<'_>) -> Result<()> {
         let Some(values) = written(cx, &excluded.codec, &excluded.row).await? else { continue };
         let candidate = Candidate::new(&excluded.codec, excluded.index, &excluded.row, &values, &eval)?;
         let Some(candidate) = candidate else { continue };
-        groups.entry(group_lock(candidate.group()?)).or_default().push(candidate);
+        groups.entry(Key::copy_from_slice(candidate.group()?)).or_default().push(candidate);
     }
     // In their order, so that two commits cannot wait for each other.
     for group in groups.keys() {
-        let wait = WaitPolicy::Wait { timeout: info.lock_timeout() };
-        cx.txn.open(cx.node).lock_row(group, LockMode::Update, wait).await.map_err(txn_error)?;
+        cx.txn.open(cx.node).lock_prefix(group, info.lock_timeout()).await.map_err(txn_error)?;
     }
     let view = cx.txn.fresh_view(cx.node).await?;
     for candidates in groups.into_values() {
@@ -390,9 +389,4 @@ pub(super) async fn require(cx: &mut ExecContext<'_>) -> Result<()> {
         }
     }
     Ok(())
-}
-
-/// The lock of a group of rows. No entry has this key: in an entry something follows the group's values.
-fn group_lock(group: &[u8]) -> Key {
-    Key::copy_from_slice(group)
 }

@@ -158,7 +158,10 @@ async fn lock_referenced(
                 txn.require(found_by.clone(), changed);
             }
             // As in PostgreSQL, the newest rows of a partitioned table count at every level.
-            if changed <= snapshot || reference.is_routed() || !txn.isolation().keeps_snapshot() {
+            if !txn.is_after_snapshot(&found_by, changed)
+                || reference.is_routed()
+                || !txn.isolation().keeps_snapshot()
+            {
                 return Ok(true);
             }
             return Ok(Box::pin(lookup(&cx.node.db.view(snapshot), &found_by)).await?.is_some());

@@ -107,7 +107,7 @@ impl ModifyExecutor<'_, '_> {
             return Ok(());
         }
         let newest = txn.latest(key).await.map_err(txn_error)?;
-        if matches!(newest.source, LatestSource::Committed(changed) if changed > txn.statement_ts()) {
+        if matches!(newest.source, LatestSource::Committed(changed) if txn.is_after_snapshot(key, changed)) {
             return Err(txn_error(txn::Error::WriteConflict { key: key.clone() }));
         }
         // SERIALIZABLE validates this read at commit.
