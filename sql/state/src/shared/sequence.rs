@@ -8,6 +8,7 @@ use super::peers::MetaLeader;
 use crate::catalog::SequenceDescriptor;
 use crate::catalog::store::sequence_key;
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
+use futures::FutureExt;
 use parking_lot::Mutex;
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -370,7 +371,8 @@ async fn update<T>(
     let newest = locked.first().and_then(|l| l.newest.as_ref());
     let (state, result) = change(newest.map(|value| SequenceState::decode(value)).transpose()?)?;
     txn.put(key, state.encode().into());
-    txn.commit().await.map_err(txn_error)?;
+    // Its type would nest too deeply for the compiler in that of each statement that draws a value.
+    txn.commit().boxed().await.map_err(txn_error)?;
     Ok(result)
 }
 
