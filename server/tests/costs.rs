@@ -163,10 +163,9 @@ async fn work_that_needs_the_session_stays_in_the_row_executor(client: &Client) 
     }
 }
 
-/// The batch executor would make the call for each row of `a`, before the join drops most of them.
+/// The batch executor may make the call for each row of `a`, before the join drops most of them.
 async fn calls_on_one_table_count_before_its_joins(client: &Client) {
-    let query = "select count(*) from t a join t b on b.plain = a.id
-                 where b.day < '2020-01-31' and b.plain + 0 < 20 and allowed(a.plain)";
+    let query = "select count(*) from t a join t b using (id) where allowed(a.plain) and b.plain < 10";
     let shown = plan(client, query).await;
     assert!(shown.contains("Nested Loop"), "{shown}");
 }
