@@ -167,3 +167,18 @@ async fn a_taken_key_may_be_deferred_or_left_over() {
     drop(client);
     server.shutdown().await.unwrap();
 }
+
+/// The first rows of a run are checked right after its write has begun.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_exclusion_constraint_sees_the_first_rows_of_a_large_load() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = start(options(dir.path())).await;
+    let client = connect(&server).await;
+    let table = "create table t (r int4range, pad text, exclude using gist (r with &&))";
+    client.batch_execute(table).await.unwrap();
+    let line = |n: i32| format!("[{n},{})\t{}\n", n + 1 + i32::from(n == 1), "x".repeat(1000));
+    let rejected = copy_in(&client, (1..10_000).map(line).collect::<String>().leak()).await.unwrap_err();
+    assert_eq!(rejected.code().unwrap().code(), "23P01");
+    drop(client);
+    server.shutdown().await.unwrap();
+}

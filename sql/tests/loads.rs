@@ -132,10 +132,9 @@ async fn constraints_see_the_earlier_runs() {
     for (columns, rows, code) in [
         ("k int PRIMARY KEY, r int", rows("CASE g WHEN 49999 THEN 30000 ELSE g END", "0"), "23505"),
         ("k int PRIMARY KEY, r int REFERENCES t", rows("g", "g + 1"), "23503"),
-        // The two rows lie side by side in the first run, which is still being written when the next one begins.
         (
             "k int PRIMARY KEY, r int4range, EXCLUDE USING gist (r WITH &&)",
-            rows("g", "int4range(g, g + 1 + (g = 16400)::int)"),
+            rows("g", "int4range(g, g + 1 + (g = 30000)::int)"),
             "23P01",
         ),
     ] {
