@@ -174,11 +174,15 @@ async fn an_exclusion_constraint_sees_the_first_rows_of_a_large_load() {
     let dir = tempfile::tempdir().unwrap();
     let server = start(options(dir.path())).await;
     let client = connect(&server).await;
-    let table = "create table t (r int4range, pad text, exclude using gist (r with &&))";
-    client.batch_execute(table).await.unwrap();
     let line = |n: i32| format!("[{n},{})\t{}\n", n + 1 + i32::from(n == 1), "x".repeat(1000));
-    let rejected = copy_in(&client, (1..10_000).map(line).collect::<String>().leak()).await.unwrap_err();
-    assert_eq!(rejected.code().unwrap().code(), "23P01");
+    let lines = &*(1..10_000).map(line).collect::<String>().leak();
+    // The second load is written in place.
+    for before in
+        ["create table t (r int4range, pad text, exclude using gist (r with &&))", "begin; truncate t"]
+    {
+        client.batch_execute(before).await.unwrap();
+        assert_eq!(copy_in(&client, lines).await.unwrap_err().code().unwrap().code(), "23P01");
+    }
     drop(client);
     server.shutdown().await.unwrap();
 }

@@ -157,6 +157,8 @@ fn table(catalog: &mut CatalogSnapshot, oid: u32, name: &str, columns: &[(&str, 
 fn tables() -> CatalogSnapshot {
     let mut catalog = CatalogSnapshot::default();
     catalog.database = DATABASE;
+    // The node's own catalog lacks these tables. If it were the newer one, they would count as dropped.
+    catalog.version = storage::Ts(u64::MAX);
     let schema = SchemaDescriptor {
         oid: PUBLIC,
         database: DATABASE,

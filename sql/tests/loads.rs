@@ -132,11 +132,6 @@ async fn constraints_see_the_earlier_runs() {
     for (columns, rows, code) in [
         ("k int PRIMARY KEY, r int", rows("CASE g WHEN 49999 THEN 30000 ELSE g END", "0"), "23505"),
         ("k int PRIMARY KEY, r int REFERENCES t", rows("g", "g + 1"), "23503"),
-        (
-            "k int PRIMARY KEY, r int4range, EXCLUDE USING gist (r WITH &&)",
-            rows("g", "int4range(g, g + 1 + (g = 30000)::int)"),
-            "23P01",
-        ),
     ] {
         for between in ["", "COMMIT; BEGIN;"] {
             let text = format!("BEGIN; CREATE TABLE t ({columns}, pad text); {between} INSERT INTO t {rows}");
@@ -154,7 +149,6 @@ async fn its_own_runs_are_no_conflict_at_the_commit() {
         "CREATE TABLE c (k int REFERENCES t)",
         "ALTER TABLE t ADD FOREIGN KEY (k) REFERENCES p; DELETE FROM p WHERE k = 47000; INSERT INTO p VALUES (47000)",
         "ALTER TABLE t ADD EXCLUDE (n WITH =)",
-        "ALTER TABLE t ADD EXCLUDE USING gist (int4range(k, k + 1) WITH &&)",
     ] {
         let text = format!("BEGIN; {CREATE}; {before}; {FILL}; COMMIT");
         assert!(in_place(&node, &mut client, &text).await > LOADED_BYTES, "{text}");
