@@ -653,6 +653,7 @@ struct Binder<'a> {
     guarded: Vec<Oid>,
     bodies: inline::Bodies,
     budget: budget::Budget,
+    resolved_operators: RefCell<Vec<resolve::ResolvedOperator>>,
 }
 
 impl<'a> Binder<'a> {
@@ -681,6 +682,7 @@ impl<'a> Binder<'a> {
             guarded: Vec::new(),
             bodies: inline::Bodies::default(),
             budget: budget::Budget::new(text),
+            resolved_operators: RefCell::default(),
         }
     }
 

@@ -1,6 +1,10 @@
 //! PostgreSQL 15's keywords by class (`pg_get_keywords()`), and the words of ours that the `sqlparser` crate must still see as
 //! keywords.
 
+use rustc_hash::{FxHashMap, FxHashSet};
+use sqlparser::keywords::Keyword;
+use sqlparser::tokenizer::Token;
+
 /// How far a keyword is reserved (SQL keywords, PostgreSQL 15, appendix C).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KeywordClass {
@@ -64,9 +68,9 @@ restrictive rls disable enable always never days inherit log microseconds buffer
 enforced";
 
 struct Tables {
-    classes: std::collections::HashMap<&'static str, KeywordClass>,
-    as_label: std::collections::HashSet<&'static str>,
-    other: std::collections::HashSet<&'static str>,
+    classes: FxHashMap<&'static str, KeywordClass>,
+    as_label: FxHashSet<&'static str>,
+    of_parser: FxHashMap<&'static str, Keyword>,
 }
 
 fn tables() -> &'static Tables {
@@ -78,13 +82,18 @@ fn tables() -> &'static Tables {
             (FUNCTION_OR_TYPE, KeywordClass::FunctionOrType),
             (RESERVED, KeywordClass::Reserved),
         ];
+        let words = lists.iter().map(|(words, _)| *words).chain([SQLPARSER_ONLY]);
+        let of_parser = |word| match Token::make_keyword(word) {
+            Token::Word(found) => Some((word, found.keyword)),
+            _ => None,
+        };
         Tables {
             classes: lists
                 .iter()
                 .flat_map(|(words, class)| words.split_whitespace().map(|w| (w, *class)))
                 .collect(),
             as_label: AS_LABEL.split_whitespace().collect(),
-            other: SQLPARSER_ONLY.split_whitespace().collect(),
+            of_parser: words.flat_map(str::split_whitespace).filter_map(of_parser).collect(),
         }
     })
 }
@@ -106,9 +115,9 @@ pub fn is_bare_label(word: &str) -> bool {
     !tables().as_label.contains(word)
 }
 
-/// Whether the `sqlparser` crate is to see its own keyword behind that word.
-pub(super) fn is_parser_keyword(word: &str) -> bool {
-    tables().classes.contains_key(word) || tables().other.contains(word)
+/// The keyword that the `sqlparser` crate is to see behind an unquoted word.
+pub(super) fn of_parser(word: &str) -> Keyword {
+    tables().of_parser.get(word).copied().unwrap_or(Keyword::NoKeyword)
 }
 
 /// Whether a word would be taken for the start of a clause or a special form, even as the last part of a qualified name.

@@ -499,14 +499,7 @@ impl<'a> Lexer<'a> {
         // After a period any keyword is a name. Quotes say so to every pass that looks for keywords.
         let is_qualified = self.out.last().is_some_and(|last| matches!(last.token, Token::Period));
         let quote_style = quote_style.or((is_qualified && keywords::begins_syntax(&value)).then_some('"'));
-        let keyword = if quote_style.is_none() && keywords::is_parser_keyword(&value) {
-            match Token::make_keyword(&value) {
-                Token::Word(word) => word.keyword,
-                _ => Keyword::NoKeyword,
-            }
-        } else {
-            Keyword::NoKeyword
-        };
+        let keyword = if quote_style.is_none() { keywords::of_parser(&value) } else { Keyword::NoKeyword };
         self.push(Token::Word(Word { value, quote_style, keyword }), start);
     }
 

@@ -12,6 +12,16 @@ use crate::registry::{CastContext, OperatorKind, OperatorRow, ProcRow, RangeRow,
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
 
+/// A statement remembers this many operators, which are searched one by one.
+const MAX_RESOLVED_OPERATORS: usize = 16;
+
+/// An operator whose operands need casts, as in `varchar = unknown`. Finding it tries each operator of its name.
+pub(super) struct ResolvedOperator {
+    name: String,
+    operands: Vec<Oid>,
+    row: &'static OperatorRow,
+}
+
 /// A function that fits a call by number of arguments: its argument types as called, with a
 /// variadic one repeated.
 #[derive(Clone)]
@@ -267,7 +277,22 @@ impl<'a> Binder<'a> {
         at: Offset,
     ) -> Result<&'static OperatorRow> {
         let types: Vec<Oid> = left.into_iter().chain([right]).collect();
-        self.choose_operator(name, &types, self.builtin_operators(name, types.len()), at)
+        let tried = with_unknown_as_other(types.clone());
+        let is_exact = |row: &&OperatorRow| match tried[..] {
+            [left, right] => row.kind == OperatorKind::Infix && (row.left, row.right) == (left, right),
+            _ => row.kind == OperatorKind::Prefix && [row.right] == tried[..],
+        };
+        let is_same = |known: &&ResolvedOperator| known.name == name && known.operands == types;
+        let known = self.resolved_operators.borrow().iter().find(is_same).map(|known| known.row);
+        if let Some(row) = known.or_else(|| self.operators(name).find(is_exact)) {
+            return Ok(row);
+        }
+        let row = self.choose_operator(name, &types, self.builtin_operators(name, types.len()), at)?;
+        let mut resolved = self.resolved_operators.borrow_mut();
+        if resolved.len() < MAX_RESOLVED_OPERATORS {
+            resolved.push(ResolvedOperator { name: name.to_owned(), operands: types, row });
+        }
+        Ok(row)
     }
 
     fn builtin_operators(&self, name: &str, operands: usize) -> Vec<Candidate<&'static OperatorRow>> {

@@ -1,11 +1,16 @@
 //! Walking bound expressions: children, and equality apart from positions.
 
 use super::coerce::without_base_cast;
-use crate::ir::{Expr, ExprKind, Frame, FrameBound, FromIndex, Subscript, rewrite};
+use crate::Oid;
+use crate::ir::{CastKind, ColumnRef, Expr, ExprKind, Frame, FrameBound, FromIndex, Subscript, rewrite};
+use crate::types::Datum;
+use smallvec::SmallVec;
+use std::mem::discriminant;
+use std::sync::Arc;
 
 /// The expressions directly inside; queries inside are not entered.
-pub(super) fn children(expr: &Expr) -> Vec<&Expr> {
-    let mut children = Vec::new();
+pub(super) fn children(expr: &Expr) -> SmallVec<&Expr, 4> {
+    let mut children = SmallVec::new();
     expr.for_each_child(&mut |child| children.push(child));
     children
 }
@@ -62,7 +67,7 @@ pub fn same(a: &Expr, b: &Expr) -> bool {
         };
         return matches!((print(a), print(b)), (Ok(a), Ok(b)) if a == b);
     }
-    if a.ty != b.ty || head(a) != head(b) {
+    if a.ty != b.ty || !same_head(a, b) {
         return false;
     }
     let (left, right) = (children(a), children(b));
@@ -78,10 +83,11 @@ pub fn same_over(query: &Expr, stored: &Expr, range: FromIndex) -> bool {
     if let (ExprKind::Column(a), ExprKind::Column(b)) = (&query.kind, &stored.kind) {
         return a.levels_up == 0 && a.range == range && a.column == b.column;
     }
+    if !same_head(query, stored) {
+        return false;
+    }
     let (left, right) = (children(query), children(stored));
-    head(query) == head(stored)
-        && left.len() == right.len()
-        && left.iter().zip(&right).all(|(l, r)| same_over(l, r, range))
+    left.len() == right.len() && left.iter().zip(&right).all(|(l, r)| same_over(l, r, range))
 }
 
 /// Whether two window frames are the same.
@@ -89,7 +95,7 @@ pub(super) fn same_frame(a: &Frame, b: &Frame) -> bool {
     let bound = |a: &FrameBound, b: &FrameBound| match (a, b) {
         (FrameBound::Preceding(a), FrameBound::Preceding(b))
         | (FrameBound::Following(a), FrameBound::Following(b)) => same(a, b),
-        (a, b) => std::mem::discriminant(a) == std::mem::discriminant(b),
+        (a, b) => discriminant(a) == discriminant(b),
     };
     let limits = |f: &Frame| f.range.as_ref().map(|r| (r.start.is_some(), r.end.is_some()));
     a.mode == b.mode
@@ -99,50 +105,88 @@ pub(super) fn same_frame(a: &Frame, b: &Frame) -> bool {
         && bound(&a.end, &b.end)
 }
 
-/// All of an expression's own fields but its children.
-fn head(expr: &Expr) -> String {
-    match &expr.kind {
-        ExprKind::Const(value) => format!("const {value:?}"),
-        ExprKind::Column(c) => format!("column {c:?}"),
-        ExprKind::Param(n) => format!("param {n}"),
-        ExprKind::Call { function, operator, .. } => format!("call {function} {operator}"),
-        ExprKind::SetCall { function, .. } => format!("set {function}"),
-        ExprKind::Cast { kind, .. } => format!("cast {kind:?}"),
-        ExprKind::And(_) => "and".into(),
-        ExprKind::Or(_) => "or".into(),
-        ExprKind::Not(_) => "not".into(),
-        ExprKind::IsNull { negated, .. } => format!("null {negated}"),
-        ExprKind::BoolTest { test, .. } => format!("test {test:?}"),
-        ExprKind::Distinct { function, negated, .. } => format!("distinct {function} {negated}"),
-        ExprKind::Case { operand, arms, otherwise } => {
-            format!("case {} {} {}", operand.is_some(), arms.len(), otherwise.is_some())
+fn same_head(a: &Expr, b: &Expr) -> bool {
+    discriminant(&a.kind) == discriminant(&b.kind) && head(a) == head(b)
+}
+
+/// A constant that equals another only if they are written alike: 1.5 is not 1.50, and NaN is NaN.
+struct Constant<'e>(&'e Datum);
+
+impl PartialEq for Constant<'_> {
+    fn eq(&self, other: &Self) -> bool {
+        match (self.0, other.0) {
+            (a, b) if discriminant(a) != discriminant(b) => false,
+            (Datum::Text(a), Datum::Text(b)) => a == b,
+            (Datum::Bool(a), Datum::Bool(b)) => a == b,
+            (Datum::Int4(a), Datum::Int4(b)) => a == b,
+            (Datum::Int8(a), Datum::Int8(b)) => a == b,
+            (Datum::Array(a), Datum::Array(b)) => {
+                Arc::ptr_eq(a, b)
+                    || ((a.element, &a.dims) == (b.element, &b.dims)
+                        && a.items.iter().map(Constant).eq(b.items.iter().map(Constant)))
+            }
+            (a, b) => format!("{a:?}") == format!("{b:?}"),
         }
-        ExprKind::CaseOperand => "operand".into(),
-        ExprKind::Coalesce(_) => "coalesce".into(),
-        ExprKind::NullIf { function, .. } => format!("nullif {function}"),
-        ExprKind::MinMax { greatest, function, .. } => format!("minmax {greatest} {function}"),
-        ExprKind::Array { element, nested, .. } => format!("array {element} {nested}"),
-        ExprKind::Row(_) => "row".into(),
-        ExprKind::RowCompare { op, functions, .. } => format!("rows {op:?} {functions:?}"),
-        ExprKind::ArrayOp { function, all, .. } => format!("arrayop {function} {all}"),
+    }
+}
+
+/// An expression's own fields but its children. Only those of one kind of expression can be compared.
+#[derive(PartialEq)]
+enum Head<'e> {
+    Empty,
+    Numbers([i64; 3]),
+    Name(&'e str),
+    Constant(Constant<'e>),
+    Column(ColumnRef),
+    Cast(CastKind),
+    /// The fields of rarer kinds, as `Debug` prints them.
+    Printed(String),
+}
+
+/// A flat match: every kind appears once.
+fn head(expr: &Expr) -> Head<'_> {
+    let of = |oid: Oid, flag: bool| Head::Numbers([oid.0.into(), flag.into(), 0]);
+    match &expr.kind {
+        ExprKind::And(_)
+        | ExprKind::Or(_)
+        | ExprKind::Not(_)
+        | ExprKind::CaseOperand
+        | ExprKind::Coalesce(_)
+        | ExprKind::Row(_)
+        | ExprKind::Collate { .. }
+        | ExprKind::Default => Head::Empty,
+        ExprKind::Const(value) => Head::Constant(Constant(value)),
+        ExprKind::Column(column) => Head::Column(*column),
+        ExprKind::Param(number) => Head::Numbers([(*number).into(), 0, 0]),
+        ExprKind::Call { function, operator, .. } => Head::Numbers([function.0.into(), operator.0.into(), 0]),
+        ExprKind::SetCall { function, .. } | ExprKind::NullIf { function, .. } => of(*function, false),
+        ExprKind::Cast { kind, .. } => Head::Cast(*kind),
+        ExprKind::IsNull { negated, .. } => of(Oid::NONE, *negated),
+        ExprKind::BoolTest { test, .. } => Head::Printed(format!("{test:?}")),
+        ExprKind::Distinct { function, negated, .. } => of(*function, *negated),
+        ExprKind::Case { operand, arms, otherwise } => {
+            Head::Numbers([operand.is_some().into(), arms.len() as i64, otherwise.is_some().into()])
+        }
+        ExprKind::MinMax { greatest, function, .. } => of(*function, *greatest),
+        ExprKind::Array { element, nested, .. } => of(*element, *nested),
+        ExprKind::RowCompare { op, functions, .. } => Head::Printed(format!("{op:?} {functions:?}")),
+        ExprKind::ArrayOp { function, all, .. } => of(*function, *all),
         ExprKind::Subscript { subscripts, .. } => {
             let bounds = subscripts.iter().map(|subscript| match subscript {
                 Subscript::Index(_) => None,
                 Subscript::Slice { lower, upper } => Some((lower.is_some(), upper.is_some())),
             });
-            format!("subscript {:?}", bounds.collect::<Vec<_>>())
+            Head::Printed(format!("{:?}", bounds.collect::<Vec<_>>()))
         }
-        ExprKind::NamedArg { name, .. } => format!("argument {name}"),
-        ExprKind::Field { field, .. } => format!("field {field}"),
+        ExprKind::NamedArg { name, .. } => Head::Name(name),
+        ExprKind::Field { field, .. } => Head::Printed(field.to_string()),
         ExprKind::Aggregate(a) => {
             let order: Vec<_> = a.order_by.iter().map(|key| (key.descending, key.nulls_first)).collect();
-            format!("aggregate {} {} {} {} {order:?}", a.function, a.distinct, a.star, a.filter.is_some())
+            Head::Printed(format!("{:?}", (a.function, a.distinct, a.star, a.filter.is_some(), order)))
         }
-        ExprKind::Window(w) => format!("window {} {}", w.function, w.window),
-        ExprKind::Grouping(args) => format!("grouping {}", args.len()),
-        ExprKind::Session(value) => format!("session {value:?}"),
-        ExprKind::Collate { .. } => "collate".into(),
-        ExprKind::Default => "default".into(),
-        ExprKind::Subquery(subquery) => format!("query {:?}", subquery.id),
+        ExprKind::Window(w) => Head::Printed(format!("{} {}", w.function, w.window)),
+        ExprKind::Grouping(args) => Head::Numbers([args.len() as i64, 0, 0]),
+        ExprKind::Session(value) => Head::Printed(format!("{value:?}")),
+        ExprKind::Subquery(subquery) => Head::Printed(format!("{:?}", subquery.id)),
     }
 }
