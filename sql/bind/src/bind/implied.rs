@@ -8,8 +8,20 @@ use crate::{Oid, types};
 
 /// `predicate` is over range 0, `filters` over `range`.
 pub fn is_implied(predicate: &Expr, filters: &[&Expr], range: FromIndex) -> bool {
-    let guaranteed = |part: &&Expr| filters.iter().any(|c| implies(c, part, range));
+    let guaranteed = |part: &&Expr| {
+        filters.iter().any(|c| implies(c, part, range))
+            || matches!(&part.kind, ExprKind::Or(arms) if imply_an_arm(filters, arms, range))
+    };
     conjuncts_of(predicate).iter().all(guaranteed)
+}
+
+/// Whether several filters together imply an OR. Each arm of one of them may imply another of the `wanted` arms, as in
+/// `a AND (b OR c)` for `(a AND b) OR (a AND c)`.
+fn imply_an_arm(filters: &[&Expr], wanted: &[Expr], range: FromIndex) -> bool {
+    let plain: Vec<&Expr> = filters.iter().copied().filter(|e| !matches!(e.kind, ExprKind::Or(_))).collect();
+    let has_arm = |given: &[&Expr]| wanted.iter().any(|arm| is_implied(arm, given, range));
+    let in_each_arm = |filter: &&Expr| matches!(&filter.kind, ExprKind::Or(arms) if arms.iter().all(|arm| has_arm(&[&plain, &conjuncts_of(arm)[..]].concat())));
+    has_arm(&plain) || filters.iter().any(in_each_arm)
 }
 
 fn implies(filter: &Expr, part: &Expr, range: FromIndex) -> bool {
