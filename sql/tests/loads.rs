@@ -66,6 +66,18 @@ async fn only_new_storage_is_written_in_place() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_planner_counts_spilled_rows() {
+    let (_node, mut client) = start_keeping_history().await;
+    client.rows(CREATE).await;
+    client
+        .rows(&format!("BEGIN; {}", FILL.replace("repeat('x', 200)", "md5(g::text) || repeat('x', 200)")))
+        .await;
+    let shown = client.rows("EXPLAIN TABLE t").await;
+    let rows: u32 = shown.split("rows=").nth(1).unwrap().split(' ').next().unwrap().parse().unwrap();
+    assert!(rows > 25_000, "{shown}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn its_transaction_sees_what_it_would_see_of_spilled_rows() {
     let (node, mut client) = start_keeping_history().await;
     let summary = "SELECT count(*), sum(k), sum(n), count(DISTINCT xmin::text) FROM t";

@@ -33,6 +33,11 @@ impl ReadView {
     pub fn approx_bytes(&self, span: &Span) -> Result<u64> {
         self.db().approx_bytes(span)
     }
+
+    /// The same with the spilled rows of large transactions, committed or not.
+    pub fn approx_bytes_with_spills(&self, span: &Span) -> Result<u64> {
+        self.db().backend.approx_bytes(span, cluster::spill::Count::RowsAndSpills)
+    }
 }
 
 /// The key of the first version at or after `at`.

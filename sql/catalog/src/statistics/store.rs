@@ -155,7 +155,7 @@ impl StatisticsStore {
         {
             return Ok(*rows);
         }
-        let rows = view.approx_bytes(span).map_err(txn_error)? as f64 / GUESSED_ROW;
+        let rows = view.approx_bytes_with_spills(span).map_err(txn_error)? as f64 / GUESSED_ROW;
         self.guesses.lock().insert(span.lo.clone(), (Instant::now(), rows));
         Ok(rows)
     }
