@@ -150,6 +150,9 @@ async fn lock_referenced(
         let row_key = if is_entry { parent.key_from_suffix(value).into() } else { found_by.clone() };
         let txn = cx.txn.open(cx.node);
         txn.lock_row(&row_key, LockMode::KeyShare, wait).await.map_err(txn_error)?;
+        if matches!(found.source, LatestSource::Own) {
+            return Ok(true);
+        }
         let now = txn.latest(&found_by).await.map_err(txn_error)?;
         let LatestSource::Committed(changed) = now.source else { return Ok(now.row.is_some()) };
         if now.row.is_some() && (!is_entry || now.row == found.row) {
