@@ -93,6 +93,77 @@ async fn the_arms_of_an_or_give_join_keys_and_bounds(client: &Client) {
     assert_eq!(one(client, absorbed).await, "200");
 }
 
+async fn the_values_show_what_the_arms_of_an_or_share(client: &Client) {
+    let arms =
+        (0..10).map(|arm| format!("(doc ->> 'kind' = ${} and id + 0 = ${})", 2 * arm + 1, 2 * arm + 2));
+    let filter = arms.collect::<Vec<_>>().join(" or ");
+    let values = |last_kind: u32| {
+        let values = (1..10).map(|id| format!("'2', {id}")).chain([format!("'{last_kind}', 1")]);
+        values.collect::<Vec<_>>().join(", ")
+    };
+    for (name, order) in [("streamed", ""), ("sorted", "order by id + 0")] {
+        client
+            .batch_execute(&format!("prepare {name} as select id from task where {filter} {order}"))
+            .await
+            .unwrap();
+        let shown = plan(client, &format!("execute {name} ({})", values(2))).await;
+        assert_eq!(shown.matches("'kind'").count(), 1, "{shown}");
+        assert_eq!(read(client, &format!("execute {name} ({})", values(2))).await.0, "2 3 4 5 6 7 8 9");
+        assert_eq!(read(client, &format!("execute {name} ({})", values(1))).await.0, "1 2 3 4 5 6 7 8 9");
+    }
+}
+
+async fn the_arms_of_an_or_imply_those_of_a_partial_index(client: &Client) {
+    let statements = "create table pair as select id, id % 2 a, id % 5000 b, id % 7001 c, state from task;
+        create index on pair (state) where (a = 1 and b = 3) or (a = 1 and c = 1); analyze pair;
+        prepare either (int, int, int, int) as select id from pair where (a = $1 and b = $2) or (a = $3 and c = $4) order by id for update";
+    client.batch_execute(statements).await.unwrap();
+    reads_at_most(client, "execute either (1, 3, 1, 1)", "1 3 5003 10003 14003 15003", 6).await;
+    reads_at_most(client, "select count(*) from pair where b = 3 and a = 1", "4", 6).await;
+    reads_at_most(client, "select count(*) from pair where a = 1 and (c = 1 or b = 3)", "6", 6).await;
+    assert_eq!(one(client, "select count(*) from pair where a = 1 and (b = 3 or b = 5)").await, "8");
+    assert_eq!(one(client, "select count(*) from pair where c = 1 or b = 3").await, "7");
+}
+
+async fn a_long_list_of_keys_gives_way_to_a_narrower_index(client: &Client) {
+    let keys = (1..=5000).map(|id| id.to_string()).collect::<Vec<_>>().join(",");
+    for executor in ["batch", "auto"] {
+        client.batch_execute(&format!("set phantom.executor = {executor}")).await.unwrap();
+        reads_at_most(
+            client,
+            &format!("select id from task where id in ({keys}) and state = 'open'"),
+            "5000",
+            4,
+        )
+        .await;
+        reads_at_most(
+            client,
+            &format!("select count(*) from task where id in ({keys}) and team = 7"),
+            "25",
+            100,
+        )
+        .await;
+        reads_at_most(
+            client,
+            &format!("select count(*) from task where id in ({keys}) and team > 1"),
+            "4975",
+            20_000,
+        )
+        .await;
+    }
+}
+
+async fn a_large_query_reads_as_little_at_first_as_later(client: &Client) {
+    let join = "task a join task b on b.id = a.id + 1 join team m on m.id = b.team";
+    client
+        .batch_execute(&format!("prepare large (int) as select name from {join} where a.id = $1"))
+        .await
+        .unwrap();
+    for id in 1..=3 {
+        reads_at_most(client, &format!("execute large ({id})"), &format!("t{}", id + 2), 3).await;
+    }
+}
+
 async fn predicates_of_other_shapes_find_their_rows(client: &Client) {
     let prepare = "prepare numbered (int) as select max(id) from (select id, rank() over (order by id) n from task) s where n < $1";
     let log = "create table log as select id, state::varchar from task; create index on log (id) where state <> 'done'; analyze log";
@@ -313,6 +384,10 @@ async fn joins_are_planned_by_cost() {
     the_batch_executor_gets_the_rows_of_a_join(&client).await;
     indexes_are_combined_and_have_statistics(&client).await;
     the_arms_of_an_or_give_join_keys_and_bounds(&client).await;
+    the_values_show_what_the_arms_of_an_or_share(&client).await;
+    the_arms_of_an_or_imply_those_of_a_partial_index(&client).await;
+    a_long_list_of_keys_gives_way_to_a_narrower_index(&client).await;
+    a_large_query_reads_as_little_at_first_as_later(&client).await;
     a_lateral_subquery_runs_once_for_each_value(&client).await;
     predicates_of_other_shapes_find_their_rows(&client).await;
     a_table_has_the_size_that_its_transaction_gave_it(&client).await;

@@ -9,6 +9,7 @@ use server::start::Server;
 use std::pin::pin;
 use tempfile::TempDir;
 use tokio_postgres::Client;
+use tokio_postgres::error::ErrorPosition;
 
 async fn start() -> (Server, Client, TempDir) {
     let dir = tempfile::tempdir().unwrap();
@@ -50,6 +51,30 @@ async fn no_call_of_many_sessions_and_protocols_is_lost() {
     assert_eq!(one(&client, searches).await, "1600|800");
     let plan = "select plan from pg_stat_statements_plans natural join pg_stat_statements where calls = 1600";
     assert_eq!(one(&client, plan).await, "row: Index Scan using t_pkey on t");
+    server.shutdown().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn statements_that_differ_in_literals_are_planned_once() {
+    let (server, client, _dir) = start().await;
+    let inserts = |ids: [i32; 3]| ids.map(|id| format!("insert into t values ({id}, '7');")).join("\n");
+    client.batch_execute(&inserts([101, 102, 103])).await.unwrap();
+    assert_eq!(counted(&client, "calls, plans", "insert into t values%").await, ["3|1"]);
+    let error = client.batch_execute(&inserts([104, 101, 105])).await.unwrap_err();
+    assert_eq!(error.code().unwrap().code(), "23505");
+    assert_eq!(one(&client, "select max(id) from t").await, "103");
+
+    let text = format!("{} insert into t values (109, 'x')", inserts([106, 107, 108]));
+    let error = client.batch_execute(&text).await.unwrap_err();
+    let at = u32::try_from(text.find("'x'").unwrap()).unwrap() + 1;
+    assert_eq!(error.as_db_error().unwrap().position(), Some(&ErrorPosition::Original(at)));
+
+    for id in 1..=3 {
+        let join =
+            format!("select c.v from t a join t b on b.id = a.v join t c on c.id = b.v where a.id = {id}");
+        assert_eq!(one(&client, &join).await, id.to_string());
+    }
+    assert_eq!(counted(&client, "calls, plans", "select c.v%").await, ["3|1"]);
     server.shutdown().await.unwrap();
 }
 

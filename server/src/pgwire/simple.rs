@@ -8,6 +8,7 @@ use super::run::{lock_tables, run_now};
 use sql::SqlError;
 use sql::session::Portal;
 use sql::session::retry::{self, Frontend, OutputPosition};
+use sql::syntax::Statement;
 use std::io;
 
 impl Connection {
@@ -84,11 +85,14 @@ impl Connection {
             self.session.begin_command();
             // Each statement uses the timeout in effect when it begins; the first one's started with the message.
             self.begin_time();
-            let prepared = match self.session.analyse_simple(statement) {
-                Ok(prepared) => lock_tables(self, prepared).await?,
-                failed => failed,
+            let alike = (count > 1).then(|| self.session.open_alike(&statement)).flatten();
+            // A position in a statement without its literals is none in the client's text.
+            let has_positions = alike.is_none();
+            let portal = match alike {
+                Some(portal) => Ok(portal),
+                None => self.open(statement).await?,
             };
-            let run = match prepared.and_then(|prepared| self.session.open_analysed(prepared)) {
+            let run = match portal {
                 Ok(portal) => self.run_portal(portal, at + 1 == count).await?,
                 Err(error) => Err(error),
             };
@@ -97,11 +101,19 @@ impl Connection {
                     return Box::pin(self.query(frame)).await;
                 }
                 self.take_description_back(before, &error, |_| text[range].to_owned());
-                self.error(&error, Some(&text));
+                self.error_in(frame, &error, has_positions.then_some(text));
                 break;
             }
         }
         self.sync_and_ready().await
+    }
+
+    async fn open(&mut self, statement: Statement) -> io::Result<Sql<Portal>> {
+        let prepared = match self.session.analyse_simple(statement) {
+            Ok(prepared) => lock_tables(self, prepared).await?,
+            failed => failed,
+        };
+        Ok(prepared.and_then(|prepared| self.session.open_analysed(prepared)))
     }
 
     fn query_text(&self, frame: &Frame) -> String {

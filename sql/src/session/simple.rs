@@ -52,20 +52,37 @@ impl Session {
     /// A portal for a text whose statement is cached, possibly with other literals. `None`: it takes the slow path, which also
     /// reports its errors.
     pub fn open_known(&mut self, text: &str) -> Option<Portal> {
-        let found = fingerprint(text).filter(|found| !found.literals.is_empty());
-        let alike = found.and_then(|found| Some((self.known_alike(&found)?, found.literals)));
-        let (prepared, literals) = match alike {
+        let (prepared, literals) = match self.alike(text) {
             Some(alike) => alike,
             None => (self.known(text, &[]).filter(|prepared| prepared.params.is_empty())?, vec![]),
         };
         self.show_text(text);
+        let portal = self.open_with_literals(prepared, &literals)?;
+        self.portals.remove("");
+        self.info.objects.set_in_portal(false);
+        Some(portal)
+    }
+
+    /// As `open_known`, for one of several statements of a `batch`. Only one with literals is looked for.
+    pub fn open_alike(&mut self, statement: &Statement) -> Option<Portal> {
+        let (prepared, literals) = self.alike(statement.text[statement.range.clone()].trim_start())?;
+        let portal = self.open_with_literals(prepared, &literals);
+        // The slow path queues the transaction by itself.
+        self.txn.was_refused = false;
+        portal
+    }
+
+    fn open_with_literals(&mut self, prepared: Arc<Prepared>, literals: &[Literal]) -> Option<Portal> {
         if !self.try_lock_analysed(&prepared) {
             return None;
         }
-        let params = self.literal_values(&literals, &prepared)?;
-        self.portals.remove("");
-        self.info.objects.set_in_portal(false);
+        let params = self.literal_values(literals, &prepared)?;
         self.portal(prepared, params, Formats::default()).ok()
+    }
+
+    fn alike(&mut self, text: &str) -> Option<(Arc<Prepared>, Vec<Literal>)> {
+        let found = fingerprint(text).filter(|found| !found.literals.is_empty())?;
+        Some((self.known_alike(&found)?, found.literals))
     }
 
     /// The statement with its literals replaced by parameters, if that plan finds the rows as fast. For table scans the planner
@@ -101,6 +118,7 @@ impl Session {
         let mut prepared = self.analyse_shared(Some(statement), types).ok()?;
         prepared.counted.get_mut().parameters = Parameters::OfLiterals;
         let plan = prepared.plan.as_ref()?;
+        plan.plan_shape(&info).ok()?;
         let same_access_path = plan.finds_its_rows()
             || plan.reads_a_range()
             || plan.query().is_some_and(QueryPlan::is_vector_search);

@@ -1,5 +1,6 @@
 //! Access paths to the rows of one table, with the values that name them.
 
+use super::cost::{FETCH, WORTH};
 use super::nearest::Nearest;
 use super::operand::{Bound, End};
 use super::{BlockSample, DistanceScan, PathScan, TermSearch};
@@ -53,8 +54,10 @@ pub(super) struct Request {
     pub(super) range: FromIndex,
     pub(super) filter: Expr,
     pub(super) order_by: Vec<SortKey>,
-    /// Otherwise the values only let the filter sort a list.
+    /// Otherwise the values only make the filter faster.
     pub(super) may_narrow: bool,
+    /// The arms of a long OR may have equal values, which are then compared once.
+    pub(super) may_factor: bool,
     /// Nothing is known of the rows without those values, as with a filter of documents.
     pub(super) needs_values: bool,
 }
@@ -110,6 +113,19 @@ pub struct KeyList {
 }
 
 impl KeyList {
+    /// Whether it is known to have so many items that another access path could cost less.
+    pub(super) fn is_long(&self) -> bool {
+        let items = match &self.items {
+            KeyItems::Array { array, .. } => match array.value.as_const() {
+                Some(Datum::Array(array)) => array.items.len(),
+                _ => 0,
+            },
+            KeyItems::Each(items) => items.len(),
+            KeyItems::Tids(_) => 0,
+        };
+        items as f64 * FETCH > 2.0 * WORTH
+    }
+
     pub const MAX_COMBINATIONS: usize = 10_000;
 
     /// Whether the columns behind its items have predicates too.

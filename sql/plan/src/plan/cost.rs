@@ -5,12 +5,11 @@
 //! decodes.
 
 use super::access::{Access, Request, TableRead};
-use super::custom::fold_once;
+use super::custom::custom_filter;
 use super::size::{Contents, Named};
 use super::table_read::{Wanted, choose};
 use crate::Result;
 use crate::expr::EvalContext;
-use crate::ir::rewrite;
 use crate::statistics::StatisticsStore;
 use txn::ReadView;
 
@@ -247,11 +246,11 @@ impl TableRead {
         let known = cost(self.by(&path));
         let Some(request) = &self.request else { return Ok(path) };
         let listed = self.by(&path).filter.as_ref().map_or(0, |filter| filter.listed_values(eval.params));
-        let sorts = is_worth_sorting(known, listed);
-        let is_tried = sorts || request.needs_values || (request.may_narrow && known > WORTH);
+        let speeds_filter = is_worth_sorting(known, listed) || (request.may_factor && known > WORTH);
+        let is_tried = speeds_filter || request.needs_values || (request.may_narrow && known > WORTH);
         let custom = is_tried.then(|| self.custom(request, &contents, eval)).transpose()?;
         let is_better = |custom: &TableRead| match request.needs_values {
-            _ if sorts => cost(custom) < known + WORTH,
+            _ if speeds_filter => cost(custom) < known + WORTH,
             true => !custom.access.is_whole() && cost(custom) < known + WORTH,
             false => cost(custom) < known / 2.0,
         };
@@ -272,15 +271,14 @@ impl TableRead {
         contents: &Contents<'_>,
         eval: &EvalContext<'_>,
     ) -> Result<TableRead> {
-        let mut filter = request.filter.clone();
-        rewrite::expr(&mut filter, 0, &mut |e, _| fold_once(e, eval))?;
+        let filter = custom_filter(Some(&request.filter), eval)?;
         let wanted = Wanted {
             all: self.wanted.clone(),
             outputs: self.outputs.clone(),
             null_tested: self.null_tested.clone(),
         };
         let mut read =
-            choose(&self.codec, request.range, Some(&filter), &request.order_by, self.limited, wanted)?;
+            choose(&self.codec, request.range, filter.as_ref(), &request.order_by, self.limited, wanted)?;
         Ok(match read.cheapest_rival(contents) {
             Some(at) => read.rivals.swap_remove(at),
             None => read,

@@ -1,13 +1,17 @@
 //! Expressions for the parameter values of one execution, as in PostgreSQL's custom plans: `$1 IS NULL OR a = $1` becomes
 //! `a = 7`, and `doc ->> $1` matches an index on `doc ->> 'kind'`.
 
+use super::pull_up::{factor, factor_disjunctions};
 use super::table_read::depends_on_rows;
 use crate::bind::conjuncts_of;
 use crate::expr::{EvalContext, compile};
 use crate::functions::document;
-use crate::ir::{CastKind, Expr, ExprKind, Rewrite, rewrite};
+use crate::ir::{CastKind, Expr, ExprKind, Query, Rewrite, rewrite};
 use crate::types::Datum;
 use crate::{Oid, Result};
+
+/// Fewer arms of an OR are not worth a custom plan.
+const MIN_FACTORED_ARMS: usize = 8;
 
 /// Replaces a parameter, or a node whose operands are constants. Operands come before what uses them.
 pub(super) fn fold(e: &mut Expr, eval: &EvalContext<'_>) -> Result<()> {
@@ -21,7 +25,7 @@ pub(super) fn fold(e: &mut Expr, eval: &EvalContext<'_>) -> Result<()> {
             }
         }
         ExprKind::And(parts) | ExprKind::Or(parts) => {
-            let can_drop = |part: &Expr| part.properties(None).allows(Rewrite::Move);
+            let can_drop = |part: &Expr| part.properties(None).allows(Rewrite::Move) && !part.returns_set();
             parts.retain(|part| !is(part, !decides));
             if parts.iter().any(|part| is(part, decides)) && parts.iter().all(can_drop) {
                 e.kind = ExprKind::Const(Datum::Bool(decides));
@@ -59,7 +63,7 @@ pub(super) fn fold(e: &mut Expr, eval: &EvalContext<'_>) -> Result<()> {
 
 /// As `fold`, for a plan that serves one execution only. A filter or sort of documents is also computed if it is only stable,
 /// as with `jsonb_build_object`.
-pub(super) fn fold_once(e: &mut Expr, eval: &EvalContext<'_>) -> Result<()> {
+fn fold_once(e: &mut Expr, eval: &EvalContext<'_>) -> Result<()> {
     let is_open = |part: &Expr| match &part.kind {
         ExprKind::Call { function, .. } => *function >= Oid::FIRST_USER,
         kind => matches!(kind, ExprKind::Param(_)),
@@ -86,11 +90,36 @@ pub(super) fn has_open_document_filter(filter: &Expr) -> bool {
     rewrite::any(filter, &is_open_document_filter)
 }
 
-/// The conjuncts of a filter for the values of one execution.
-pub fn with_values(filter: Option<&Expr>, eval: &EvalContext<'_>) -> Result<Vec<Expr>> {
+/// A filter for the values of one execution. Only they show what the arms of `(a = $1 AND b = $2) OR (a = $3 AND b = $4)` share.
+pub(super) fn custom_filter(filter: Option<&Expr>, eval: &EvalContext<'_>) -> Result<Option<Expr>> {
     let mut filter = filter.cloned();
     filter.iter_mut().try_for_each(|filter| rewrite::expr(filter, 0, &mut |e, _| fold_once(e, eval)))?;
-    Ok(filter.iter().flat_map(conjuncts_of).cloned().collect())
+    factor(&mut filter);
+    Ok(filter)
+}
+
+/// The same for a whole query.
+pub(super) fn custom_query(query: &Query, eval: &EvalContext<'_>) -> Result<Query> {
+    let mut query = query.clone();
+    rewrite::query(&mut query, 0, &mut |e, _| fold_once(e, eval))?;
+    rewrite::queries(&mut query, &mut |query| {
+        factor_disjunctions(query);
+        Ok(())
+    })?;
+    Ok(query)
+}
+
+/// The conjuncts of a `custom_filter`.
+pub fn with_values(filter: Option<&Expr>, eval: &EvalContext<'_>) -> Result<Vec<Expr>> {
+    Ok(custom_filter(filter, eval)?.iter().flat_map(conjuncts_of).cloned().collect())
+}
+
+/// Whether a conjunct is an OR of many arms that each have several predicates and a parameter, as ORMs write a list of composite keys.
+pub(super) fn has_long_disjunction(filter: &Expr) -> bool {
+    let is_composite = |arm: &&Expr| matches!(arm.kind, ExprKind::And(_)) && has_parameter(arm);
+    conjuncts_of(filter).iter().any(|conjunct| {
+        matches!(&conjunct.kind, ExprKind::Or(arms) if arms.iter().filter(is_composite).count() >= MIN_FACTORED_ARMS)
+    })
 }
 
 /// One that ends in an error stays: the error is due only when a row requests it.

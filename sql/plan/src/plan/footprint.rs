@@ -8,9 +8,11 @@ use super::{
     ColumnSource, ConflictUpdate, InsertRows, ModifyAction, ModifyPlan, NestedSource, Plan, PlanKind,
     RowExprs, TableRead, TargetRows,
 };
-use crate::Oid;
+use crate::expr::{CallContext, EvalContext};
+use crate::info::SessionInfo;
 use crate::ir::{Bound, Expr, ExprKind};
 use crate::registry::Registry;
+use crate::{Oid, Result};
 use smallvec::SmallVec;
 
 /// `prosrc` of the functions that describe or export the statement's snapshot.
@@ -32,6 +34,12 @@ pub(super) fn shows_snapshot(bound: &Bound) -> bool {
 }
 
 impl Plan {
+    /// A large query puts off what `footprint` and `finds_its_rows` need. This makes it now.
+    pub fn plan_shape(&self, session: &SessionInfo) -> Result<()> {
+        let eval = EvalContext { call: CallContext::new(session, &self.catalog), params: &[] };
+        self.query().map_or(Ok(()), |query| query.plan_shape(&eval))
+    }
+
     /// `None`: it may read anything.
     pub fn footprint(&self) -> Option<Footprint<'_>> {
         let of = |reads| Some(Footprint { reads, given: None });

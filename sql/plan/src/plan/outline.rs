@@ -25,7 +25,8 @@ impl Plan {
             },
             PlanKind::Parts(_) | PlanKind::Rewritten(_) => return Some(BY_COST.to_owned()),
             PlanKind::Query(query) if query.is_function_scan() => vec![],
-            PlanKind::Query(_) => return Some("batch".to_owned()),
+            PlanKind::Query(query) if query.needs_batches() => return Some("batch".to_owned()),
+            PlanKind::Query(_) => return Some(BY_COST.to_owned()),
             PlanKind::Call(_) => vec![],
             PlanKind::Ddl(_) | PlanKind::Explain(_) | PlanKind::Denied(_) | PlanKind::Procedure(_) => {
                 return None;

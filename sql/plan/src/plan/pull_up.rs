@@ -16,6 +16,7 @@ mod push_down;
 mod secured;
 mod shared_cte;
 
+pub(super) use disjunction::{factor, factor_disjunctions};
 pub use enclose::{enclose, expand_joins};
 pub(super) use join_removal::is_unique_lookup;
 pub(super) use limit::{count, rows_reached};
@@ -128,7 +129,7 @@ fn flatten(query: &mut Query, catalog: &CatalogSnapshot, cancel: &CancelCheck<'_
         reduce_outer_joins(query);
         forget(query, &merged)?;
     }
-    disjunction::factor_disjunctions(query);
+    factor_disjunctions(query);
     push_predicates(query, catalog, cancel)?;
     limit::push_limit(query, catalog)
 }

@@ -4,18 +4,20 @@
 //! The generic plan holds for all parameter values, until the statistics or the sizes of its tables change. Where it costs more
 //! than planning does, each execution gets a custom plan for its values, unless these have not been worth it. The batch executor runs the query if it is estimated
 //! to be cheaper, or if the row executor has spent as much as that estimate.
+//!
+//! Most large queries run only once, and planning is most of their time. So their first execution makes one plan, for its values.
 
 use super::access::{Access, TableRead};
 use super::choose::{executor, forced_to_rows};
 use super::cost::{FETCH, ROW, ReaderKind, SMALL_JOB, is_worth_sorting};
-use super::custom::{fold, fold_once, is_open_document_filter};
+use super::custom::{custom_query, fold, is_open_document_filter};
 use super::function_scan::FunctionScan;
 use super::nearest::distance_key;
 use super::nested::{Calls, NestedPlan, NestedQuery, NestedSource, Rewritten, Sizes, plan_nested, rewritten};
 use super::size::{Contents, rows_of};
 use super::stable_calls::StableCalls;
 use crate::expr::EvalContext;
-use crate::ir::{Query, rewrite};
+use crate::ir::{FromKind, Query, rewrite};
 use crate::types::{Datum, order};
 use crate::{Oid, Result};
 use parking_lot::Mutex;
@@ -34,6 +36,9 @@ const MISJUDGED: f64 = 4.0;
 const MAX_FUTILE: u8 = 5;
 /// A query that cannot restart holds its whole result, so its LIMIT must be at most this.
 const MAX_HELD_ROWS: i64 = 1000;
+/// A query is large if it has more items of FROM than this, or more expression nodes in WHERE. Its subqueries count.
+const MAX_SMALL_ITEMS: usize = 2;
+const MAX_SMALL_NODES: usize = 48;
 
 #[derive(Debug)]
 pub struct QueryPlan {
@@ -42,8 +47,10 @@ pub struct QueryPlan {
     function_scan: OnceLock<Option<Arc<FunctionScan>>>,
     /// `None`: only the batch executor can run it.
     rewritten: OnceLock<Option<Rewritten>>,
-    /// A plan for tables of any size, for what has to be known of a statement before it runs.
-    shape: Option<Arc<NestedPlan>>,
+    /// A plan for tables of any size, for what has to be known of a statement before it runs. A large query has none until it runs
+    /// again.
+    shape: OnceLock<Option<Arc<NestedPlan>>>,
+    has_run: AtomicBool,
     generic: Mutex<Option<Generic>>,
     /// The generic plan has once cost far more than estimated, or cannot know its filter of documents.
     needs_values: AtomicBool,
@@ -77,7 +84,8 @@ impl QueryPlan {
             stable_calls: OnceLock::new(),
             function_scan: OnceLock::new(),
             rewritten,
-            shape: None,
+            shape: OnceLock::from(None),
+            has_run: AtomicBool::new(false),
             generic,
             needs_values,
             futile,
@@ -87,9 +95,29 @@ impl QueryPlan {
 
     /// One that has a `shape` if the row executor can run it.
     pub(super) fn shaped(query: Query, eval: &EvalContext<'_>) -> Result<QueryPlan> {
-        let plan = QueryPlan::new(query);
-        let shape = plan.rewritten(eval)?.map(|query| plan_nested(query, eval, None)).transpose()?;
-        Ok(QueryPlan { shape: shape.flatten().map(Arc::new), ..plan })
+        let plan = QueryPlan { shape: OnceLock::new(), ..QueryPlan::new(query) };
+        if !is_large(&plan.query) || executor(eval.call.session) == "row" {
+            plan.plan_shape(eval)?;
+        }
+        Ok(plan)
+    }
+
+    /// Makes the `shape` that a large query has put off.
+    pub(super) fn plan_shape(&self, eval: &EvalContext<'_>) -> Result<()> {
+        if self.shape.get().is_none() {
+            let shape = self.rewritten(eval)?.map(|query| plan_nested(query, eval, None)).transpose()?;
+            self.shape.get_or_init(|| shape.flatten().map(Arc::new));
+        }
+        Ok(())
+    }
+
+    /// Whether only the batch executor is known to be able to run it.
+    pub(super) fn needs_batches(&self) -> bool {
+        matches!(self.shape.get(), Some(None))
+    }
+
+    fn shape_if(&self, test: impl FnOnce(&NestedQuery) -> bool) -> Option<Arc<NestedPlan>> {
+        self.shape.get()?.as_ref().filter(|shape| test(&shape.query)).cloned()
     }
 
     /// The same plan, for a SELECT statement.
@@ -129,7 +157,7 @@ impl QueryPlan {
     }
 
     pub fn shape(&self) -> Option<&NestedQuery> {
-        self.shape.as_ref().map(|plan| &plan.query)
+        self.shape.get()?.as_ref().map(|plan| &plan.query)
     }
 
     fn rewritten(&self, eval: &EvalContext<'_>) -> Result<Option<&Rewritten>> {
@@ -151,9 +179,8 @@ impl QueryPlan {
         if executor == "batch" {
             return Ok(None);
         }
-        if let Some(shape) = self.shape.as_ref().filter(|shape| reads_narrow_range(&shape.query, eval.params))
-        {
-            return Ok(Some(RowRun { plan: shape.clone(), budget: ALLOWANCE, probed: vec![] }));
+        if let Some(plan) = self.shape_if(|shape| reads_narrow_range(shape, eval.params)) {
+            return Ok(Some(RowRun { plan, budget: ALLOWANCE, probed: vec![] }));
         }
         let Some(plan) = self.row_plan(sizes, eval)? else { return Ok(None) };
         if plan.vector_indexes.iter().any(|index| index.effort(eval.call.session).is_none()) {
@@ -221,10 +248,19 @@ impl QueryPlan {
 
     /// The row executor's cheapest plan for one execution.
     pub fn row_plan(&self, sizes: Sizes<'_>, eval: &EvalContext<'_>) -> Result<Option<Arc<NestedPlan>>> {
-        if let Some(shape) = self.shape.as_ref().filter(|shape| reads_by_keys(&shape.query)) {
-            return Ok(Some(shape.clone()));
+        let is_first = !self.has_run.load(Ordering::Relaxed);
+        match is_first {
+            true => self.has_run.store(true, Ordering::Relaxed),
+            false => self.plan_shape(eval)?,
+        }
+        if let Some(shape) = self.shape_if(reads_by_keys) {
+            return Ok(Some(shape));
         }
         let Some(query) = self.rewritten(eval)? else { return Ok(None) };
+        let custom = || plan_nested(&Rewritten::new(custom_query(&query.query, eval)?), eval, Some(sizes));
+        if is_first && query.params > 0 && is_large(&self.query) {
+            return Ok(custom()?.map(Arc::new));
+        }
         let Some(generic) = self.generic(query, sizes, eval)? else { return Ok(None) };
         let (cost, futile) = (generic.query.cost.total(), self.futile.load(Ordering::Relaxed));
         // Later values may allow a far better plan. The limit bounds what is lost then.
@@ -235,9 +271,7 @@ impl QueryPlan {
         if query.params == 0 || !(is_costly || is_misjudged(&generic, sizes, eval)?) {
             return Ok(Some(generic));
         }
-        let mut custom = query.query.clone();
-        rewrite::query(&mut custom, 0, &mut |e, _| fold_once(e, eval))?;
-        let custom = plan_nested(&Rewritten::new(custom), eval, Some(sizes))?;
+        let custom = custom()?;
         let is_futile = custom.as_ref().is_some_and(|plan| {
             // The costs of two searches without a filter differ only by the assumed limit.
             let is_same_search = plan.query.is_approximate
@@ -276,6 +310,15 @@ impl QueryPlan {
         *self.generic.lock() = Some(Generic { made_for, plan: plan.clone() });
         Ok(plan)
     }
+}
+
+fn is_large(query: &Query) -> bool {
+    let (mut items, mut nodes) = (0, 0);
+    query.for_each_query(0, &mut |query, _| {
+        items += query.ranges.iter().filter(|entry| !matches!(entry.kind, FromKind::Join { .. })).count();
+        nodes += query.filter.as_ref().map_or(0, |filter| filter.size().1);
+    });
+    items > MAX_SMALL_ITEMS || nodes > MAX_SMALL_NODES
 }
 
 /// Returns the rows of the tables that a plan reads through inverted indexes. A term may be far more common than estimated, and

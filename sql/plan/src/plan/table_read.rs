@@ -17,7 +17,7 @@ pub(super) use covering::Wanted;
 
 use super::access::{Access, RangeBound, Request, TableRead};
 use super::cost::ReaderKind;
-use super::custom::{has_open_document_filter, has_optional_predicate, has_parameter};
+use super::custom::{has_long_disjunction, has_open_document_filter, has_optional_predicate, has_parameter};
 use super::predicate::{conjunction, guards_first};
 use super::size::Contents;
 use super::{DistanceScan, TermSearch};
@@ -28,6 +28,7 @@ use crate::ir::{CastKind, ColumnRef, Expr, ExprKind, FromIndex, Properties, Rewr
 use crate::table::{IndexSource, TableCodec};
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError};
+use smallvec::SmallVec;
 use std::mem::discriminant;
 use std::sync::Arc;
 use storage::key::ColumnOrder;
@@ -132,12 +133,14 @@ pub(super) fn choose_if(
         let may_narrow =
             needs_values || has_optional_predicate(filter) || (has_parameter(filter) && has_computed_index());
         let has_list = read.paths().flat_map(|path| &path.filter).any(|filter| filter.listed_values(&[]) > 0);
-        read.request = (may_narrow || has_list).then(|| {
+        let may_factor = has_long_disjunction(filter);
+        read.request = (may_narrow || has_list || may_factor).then(|| {
             Box::new(Request {
                 range,
                 filter: filter.clone(),
                 order_by: order_by.to_vec(),
                 may_narrow,
+                may_factor,
                 needs_values,
             })
         });
@@ -392,7 +395,7 @@ impl Chooser<'_> {
         Ok((all.remove(best), all))
     }
 
-    /// Every access path, the first by the primary key; one that names rows by their whole keys is the only one.
+    /// Every access path, the first by the primary key. One that names a few rows by their whole keys is the only one.
     fn choices(&self) -> Result<Vec<Choice>> {
         let comparisons = self.comparisons();
         let key = self.key_parts();
@@ -401,12 +404,17 @@ impl Chooser<'_> {
             return Ok(vec![Choice { score: u32::MAX, access: Access::Key(range.equal), consumed }]);
         }
         let mut all = vec![Choice { score: score(&range), access: Access::Rows(range), consumed }];
-        if let Some(list) = self.list(None, &key, &comparisons)? {
-            if matches!(&list.access, Access::List(list) if list.whole) {
-                return Ok(vec![list]);
+        let mut long_list = None;
+        if let Some(choice) = self.list(None, &key, &comparisons)? {
+            match &choice.access {
+                Access::List(list) if !list.whole => all.push(choice),
+                Access::List(list) if list.is_long() && choice.consumed.len() < self.conjuncts.len() => {
+                    long_list = Some(Choice { score: u32::MAX, ..choice });
+                }
+                _ => return Ok(vec![choice]),
             }
-            all.push(list);
         }
+        let mentioned = self.mentioned_columns();
         for (i, index) in self.codec.indexes.iter().enumerate() {
             if !self.is_usable(i) || index.paths.is_some() {
                 continue;
@@ -423,6 +431,12 @@ impl Chooser<'_> {
                 }
                 continue;
             }
+            if index.parts.first().and_then(|part| part.column()).is_some_and(|at| !mentioned.contains(&at)) {
+                let (range, is_covering) = (RangeBound::default(), self.is_covering(i, &[]));
+                let access = Access::Index { index: i, range, is_covering };
+                all.push(Choice { score: 0, access, consumed: vec![] });
+                continue;
+            }
             let parts = self.index_parts(i);
             let (range, consumed) = self.range(&parts, &comparisons)?;
             let score = score(&range) + u32::from(index.unique && range.equal.len() == parts.len());
@@ -434,10 +448,20 @@ impl Chooser<'_> {
         self.add_document_paths(&mut all)?;
         self.add_intersection(&mut all, &comparisons)?;
         self.add_unions(&mut all)?;
+        all.extend(long_list);
         if all.iter().all(|choice| choice.score < ONE_VALUE) {
             self.add_skip_scans(&mut all, &comparisons)?;
         }
         Ok(all)
+    }
+
+    /// No conjunct can bound an index that begins with another column.
+    fn mentioned_columns(&self) -> SmallVec<usize, 8> {
+        let mut columns = SmallVec::new();
+        for conjunct in self.conjuncts {
+            conjunct.walk(&mut |e| columns.extend(self.column(e).filter(|at| !columns.contains(at))));
+        }
+        columns
     }
 
     fn term_search(&self, index: usize) -> Result<Option<(TermSearch, Vec<usize>)>> {

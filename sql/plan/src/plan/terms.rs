@@ -156,13 +156,16 @@ impl Matcher<'_> {
 
     /// What holds wherever an expression is true.
     fn predicate(&self, expr: &Expr) -> Result<Option<Predicate>> {
-        let each = |parts: &[Expr]| parts.iter().map(|part| self.predicate(part)).collect::<Result<Vec<_>>>();
         Ok(match &expr.kind {
             ExprKind::And(parts) => {
-                let known: Vec<Predicate> = each(parts)?.into_iter().flatten().collect();
+                let known = parts.iter().filter_map(|part| self.predicate(part).transpose());
+                let known = known.collect::<Result<Vec<_>>>()?;
                 (!known.is_empty()).then_some(Predicate::All(known))
             }
-            ExprKind::Or(arms) => each(arms)?.into_iter().collect::<Option<Vec<_>>>().map(Predicate::Any),
+            ExprKind::Or(arms) => {
+                let each = arms.iter().map(|arm| self.predicate(arm).transpose());
+                each.collect::<Option<Result<Vec<_>>>>().transpose()?.map(Predicate::Any)
+            }
             ExprKind::Call { args, .. } => match &args[..] {
                 [left, right] if !depends_on_rows(right) => self.call(expr, (left, Side::Left), right)?,
                 [left, right] if !depends_on_rows(left) => self.call(expr, (right, Side::Right), left)?,

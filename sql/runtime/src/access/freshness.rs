@@ -84,7 +84,11 @@ impl TxnHandle {
 
     /// Where all rows lie that will be read at a statement's snapshot; `None`: anywhere.
     fn spans_of(&self, Upcoming { plan, params, info }: Upcoming<'_>) -> Option<Vec<Span>> {
-        let footprint = plan.footprint().filter(|_| !self.options().isolation.keeps_snapshot())?;
+        if self.options().isolation.keeps_snapshot() {
+            return None;
+        }
+        plan.plan_shape(info).ok()?;
+        let footprint = plan.footprint()?;
         let params = footprint.given.and_then(|given| params.get(..given)).unwrap_or(params);
         let eval = EvalContext { call: CallContext::new(info, &plan.catalog), params };
         Some(footprint.reads.iter().map(|read| span_of_rows(read, &eval)).collect())

@@ -10,7 +10,7 @@ use crate::types::TypeRef;
 /// Conjuncts of the first arm that are looked for in the others.
 const MAX_CANDIDATES: usize = 32;
 
-pub(super) fn factor_disjunctions(query: &mut Query) {
+pub(in crate::plan) fn factor_disjunctions(query: &mut Query) {
     factor(&mut query.filter);
     query.from.iter_mut().for_each(factor_joins);
 }
@@ -23,7 +23,7 @@ fn factor_joins(item: &mut FromItem) {
     }
 }
 
-fn factor(predicate: &mut Option<Expr>) {
+pub(in crate::plan) fn factor(predicate: &mut Option<Expr>) {
     let written: Vec<&Expr> = predicate.iter().flat_map(conjuncts_of).collect();
     let factored: Vec<Option<Vec<Expr>>> = written.iter().map(|e| factors(e, &written)).collect();
     if factored.iter().any(Option::is_some) {

@@ -133,15 +133,16 @@ impl Chooser<'_> {
         part: &Part<'_>,
         end: End,
     ) -> Result<Option<(&'e Expr, Derivation, Inclusive)>> {
-        if let Some((operand, syntax, pattern)) = pattern_match(expr) {
+        let is_text = comparable(part.ty, Oid::TEXT) || part.ty == Oid::BPCHAR;
+        if is_text && let Some((operand, syntax, pattern)) = pattern_match(expr) {
             let is_open = matches!(&pattern.kind, ExprKind::Const(Datum::Text(text)) if syntax.prefix_end(text, part.ty, end).is_none());
-            let fits = (comparable(part.ty, Oid::TEXT) || part.ty == Oid::BPCHAR)
-                && self.is(operand, part)
-                && !is_open;
+            let fits = self.is(operand, part) && !is_open;
             return Ok(fits.then_some((pattern, Derivation::Prefix(syntax, end), Inclusive::Yes)));
         }
         let is_time = |ty| matches!(ty, Oid::DATE | Oid::TIMESTAMP | Oid::TIMESTAMPTZ);
-        let Some((operand, op, value)) = sides(expr).filter(|_| is_time(part.ty)) else { return Ok(None) };
+        let Some((operand, op, value)) = is_time(part.ty).then(|| sides(expr)).flatten() else {
+            return Ok(None);
+        };
         let limits = op == Op::Eq || op.end() == end;
         if !(limits && is_time(value.ty.oid) && value.ty.oid != part.ty && self.is(operand, part)) {
             return Ok(None);
