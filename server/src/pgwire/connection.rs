@@ -198,7 +198,7 @@ impl Connection {
         self.revoke_if_ended_here();
         connection_log::left(&self.session, self.has_to_go());
         let Connection { mut socket, input, out, mut session, origin, .. } = *self;
-        let is_short = session.ends_soon();
+        let is_short = session.closes_soon();
         let close = async move { session.close().await };
         if is_short {
             close.await;
@@ -225,9 +225,7 @@ impl Connection {
                         return self.flush_due().await.map(|()| Next::Ends);
                     }
                     Ok(Some(mut frame)) => {
-                        self.session.handle().cancel.begin();
-                        self.idle_state.wake(frame.kind, self.input.body(&frame), self.session.handle());
-                        let mut left = self.message_now(&mut frame);
+                        let mut left = self.begin_message(&mut frame);
                         if matches!(left, Some(Left::Message)) && self.session.take_refusal() {
                             left = Box::pin(self.repeat_when_admitted(&frame)).await?;
                         }
@@ -258,6 +256,12 @@ impl Connection {
                 Woken::ClientLeft => return Ok(Next::Ends),
             }
         }
+    }
+
+    fn begin_message(&mut self, frame: &mut Frame) -> Option<Left> {
+        self.session.handle().cancel.begin();
+        self.idle_state.wake(frame.kind, self.input.body(frame), self.session.handle());
+        self.message_now(frame)
     }
 
     /// Queues a Query or Parse whose statement is cached, and then takes its fast path again. The slow path would parse it on
@@ -508,9 +512,27 @@ impl Connection {
     async fn message_apart(mut self: Box<Self>, message: Box<(Frame, Left)>) -> (Box<Self>, io::Result<()>) {
         let (frame, left) = *message;
         self.place = ThreadKind::Apart;
-        let outcome = self.message(&frame, left).await;
+        let mut outcome = self.message(&frame, left).await;
+        if outcome.is_ok() && frame.kind == kind::PARSE {
+            outcome = self.execute_parsed().await;
+        }
         self.place = ThreadKind::Network;
         (self, outcome)
+    }
+
+    /// Handles the Bind, Describe and Execute that have come with a Parse. A new statement would move the connection again.
+    async fn execute_parsed(&mut self) -> io::Result<()> {
+        for expected in [kind::DESCRIBE, kind::BIND, kind::DESCRIBE, kind::EXECUTE] {
+            if self.ending || self.has_to_go() {
+                break;
+            }
+            let Some(mut frame) = self.input.frame_of(expected) else { continue };
+            if let Some(left) = self.begin_message(&mut frame) {
+                self.flush_due().await?;
+                self.message(&frame, left).await?;
+            }
+        }
+        Ok(())
     }
 
     /// How a message of the extended protocol has ended.

@@ -114,6 +114,12 @@ impl Input {
         Ok(Some(Frame { kind, body, converted: None }))
     }
 
+    /// The next message, if it is of this kind, whole and valid. Anything else is left to `frame`.
+    pub(super) fn frame_of(&mut self, kind: u8) -> Option<Frame> {
+        self.bytes.get(self.start).filter(|next| **next == kind)?;
+        self.frame().ok()?
+    }
+
     /// Extends the last frame, a CopyData, by the whole ones that follow it in the buffer. Many clients send one for each row.
     pub(super) fn join_copy_data(&mut self, frame: &mut Frame) {
         while let [kind::COPY_DATA, a, b, c, d, ..] = self.bytes[self.start..] {

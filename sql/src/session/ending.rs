@@ -112,6 +112,11 @@ impl Session {
         self.txn.handle.as_ref().is_none_or(|handle| handle.ends_soon()) && !self.portals.has_holding()
     }
 
+    /// The same for the whole session.
+    pub fn closes_soon(&self) -> bool {
+        self.ends_soon() && self.analysed.is_small()
+    }
+
     fn committed(&mut self) {
         self.counters.database.add(DatabaseCount::Commits, 1);
         self.settings.end_transaction(None);

@@ -14,12 +14,15 @@ use crate::plan::PlanKind;
 use crate::syntax::{Body, SessionStatement};
 use rustc_hash::{FxHashMap, FxHasher};
 use smallvec::SmallVec;
+use std::collections::VecDeque;
 use std::hash::Hasher;
 use std::sync::Arc;
 use storage::Ts;
 
-/// The maximum number of texts that one session caches; beyond it the cache is cleared.
+/// The maximum number of texts that one session caches; beyond it the oldest is evicted.
 const MAX_PLANS: usize = 256;
+/// Freeing more plans than this would hold up the other connections of a network thread.
+const FEW_PLANS: usize = 16;
 /// The maximum length of a text worth caching: longer ones are rarely repeated.
 pub(super) const MAX_LENGTH: usize = 4096;
 /// Words that a string literal may use for a time relative to now.
@@ -29,6 +32,8 @@ const RELATIVE_TIME_WORDS: [&str; 4] = ["now", "today", "tomorrow", "yesterday"]
 pub(super) struct PlanCache {
     /// By the hash of text and types; of two that share one the later stays.
     entries: FxHashMap<u64, Entry>,
+    /// The hashes of `entries`, oldest first.
+    order: VecDeque<u64>,
     /// The settings under which they were analysed.
     settings: u64,
 }
@@ -58,6 +63,7 @@ impl PlanCache {
     ) -> Option<Known> {
         if self.settings != settings {
             self.entries.clear();
+            self.order.clear();
             self.settings = settings;
         }
         let entry = self.entries.get(&hash(text, declared.clone()))?;
@@ -67,11 +73,22 @@ impl PlanCache {
 
     /// Caches what `get` did not find.
     pub(super) fn put(&mut self, text: &str, declared: impl Iterator<Item = Oid> + Clone, known: Known) {
-        if self.entries.len() >= MAX_PLANS {
-            self.entries.clear();
-        }
         let entry = Entry { text: text.into(), declared: declared.clone().collect(), known };
-        self.entries.insert(hash(text, declared), entry);
+        let hash = hash(text, declared);
+        if self.entries.insert(hash, entry).is_some() {
+            return;
+        }
+        if self.order.len() == MAX_PLANS
+            && let Some(oldest) = self.order.pop_front()
+        {
+            self.entries.remove(&oldest);
+        }
+        self.order.push_back(hash);
+    }
+
+    /// Whether it is quick to free.
+    pub(super) fn is_small(&self) -> bool {
+        self.entries.len() <= FEW_PLANS
     }
 }
 
@@ -148,6 +165,16 @@ mod tests {
         );
         assert!(find(&int, 1));
         assert!(!find(&int, 2), "other settings");
+    }
+
+    #[test]
+    fn a_full_cache_evicts_only_its_oldest_text() {
+        let mut analysed = PlanCache::default();
+        for number in (0..MAX_PLANS).chain([7, MAX_PLANS]) {
+            analysed.put(&number.to_string(), [].into_iter(), prepared());
+        }
+        let is_cached = |number: &usize| analysed.get(&number.to_string(), [].into_iter(), 0).is_some();
+        assert!((0..=MAX_PLANS).filter(is_cached).eq(1..=MAX_PLANS));
     }
 
     #[test]

@@ -1,7 +1,8 @@
 //! The analysed statements that the sessions of a node share.
 //!
 //! The key has everything that an analysis depends on. A session with temporary objects or uncommitted definitions has no key.
-//! Entries are in two generations: when the young one is full it becomes the old one, and a hit moves an entry back.
+//! Entries are in two generations: when the young one is full it becomes the old one, and a hit moves an entry back. The evicted
+//! generation is freed a few entries at a time, so that no statement waits for all of it.
 
 use crate::Oid;
 use crate::catalog::CatalogStore;
@@ -97,6 +98,8 @@ struct Generation {
 struct Generations {
     young: Generation,
     old: Generation,
+    /// What has left the cache and is not freed yet, with its bytes.
+    evicted: Vec<(Arc<Analysis>, usize)>,
     /// The publication of the catalog at which stale entries were last removed. They would keep their snapshots alive.
     purged_at: u64,
     hits: u64,
@@ -124,17 +127,27 @@ impl Generation {
 }
 
 impl Generations {
-    /// Returns what has been evicted, to be dropped outside of the lock.
-    fn insert(&mut self, key: AnalysisKey, analysis: Arc<Analysis>, max_bytes: usize) -> Generation {
+    /// Returns evicted entries of at least as many bytes, to be dropped outside of the lock.
+    fn insert(&mut self, key: AnalysisKey, analysis: Arc<Analysis>, max_bytes: usize) -> Vec<Arc<Analysis>> {
         let bytes = key.bytes_with(&analysis);
-        let evicted = match self.young.bytes + bytes > max_bytes / 2 {
-            true => std::mem::replace(&mut self.old, std::mem::take(&mut self.young)),
-            false => Generation::default(),
-        };
+        if self.young.bytes + bytes > max_bytes / 2 {
+            let oldest = std::mem::replace(&mut self.old, std::mem::take(&mut self.young));
+            self.evicted.extend(oldest.entries.into_iter().map(|(key, analysis)| {
+                let bytes = key.bytes_with(&analysis);
+                (analysis, bytes)
+            }));
+        }
         self.young.remove(&key);
         self.young.entries.insert(key, analysis);
         self.young.bytes += bytes;
-        evicted
+        let (mut freed, mut freed_bytes) = (vec![], 0);
+        while freed_bytes < bytes
+            && let Some((analysis, its_bytes)) = self.evicted.pop()
+        {
+            freed.push(analysis);
+            freed_bytes += its_bytes;
+        }
+        freed
     }
 }
 
@@ -165,8 +178,10 @@ impl SharedPlans {
             return;
         }
         let mut generations = self.generations.lock();
-        let stale = (std::mem::replace(&mut generations.purged_at, published) != published)
-            .then(|| [generations.young.purge(catalog), generations.old.purge(catalog)]);
+        let stale = (std::mem::replace(&mut generations.purged_at, published) != published).then(|| {
+            let purged = [generations.young.purge(catalog), generations.old.purge(catalog)];
+            (purged, std::mem::take(&mut generations.evicted))
+        });
         let evicted = generations.insert(key, analysis, self.max_bytes);
         drop(generations);
         drop((stale, evicted));
@@ -175,7 +190,8 @@ impl SharedPlans {
     /// An estimate of the memory of all entries.
     pub fn bytes(&self) -> usize {
         let generations = self.generations.lock();
-        generations.young.bytes + generations.old.bytes
+        let evicted: usize = generations.evicted.iter().map(|(_, bytes)| bytes).sum();
+        generations.young.bytes + generations.old.bytes + evicted
     }
 
     /// How often a session has found a statement here.
@@ -193,7 +209,8 @@ mod tests {
         let (plans, session) = (SharedPlans::new(10 * ANALYSIS_BYTES), SessionInfo::neutral());
         let key = |number: u32| AnalysisKey::new(&number.to_string(), None, &[], &session).unwrap();
         for number in 0..100 {
-            plans.generations.lock().insert(key(number), Arc::default(), plans.max_bytes);
+            let freed = plans.generations.lock().insert(key(number), Arc::default(), plans.max_bytes);
+            assert!(freed.len() <= 2, "{number}");
             assert!(plans.get(&key(0)).is_some());
             assert!(plans.bytes() <= plans.max_bytes);
         }
