@@ -1,6 +1,6 @@
 //! Cuts a span into key ranges that several threads can scan.
 
-use storage::engine::{AnyIter, Iter, ReadMode, Snapshot, Space, Span};
+use storage::engine::{AnyIter, Engine as _, Iter, ReadMode, Snapshot, Space, Span};
 use storage::mvcc;
 
 use crate::{ReadView, Result};
@@ -34,9 +34,14 @@ impl ReadView {
         self.db().approx_bytes(span)
     }
 
-    /// The same with the spilled rows of large transactions, committed or not.
+    /// The same with the rows that it sees in this node's spill areas: its transaction's, and those of unresolved commits.
     pub fn approx_bytes_with_spills(&self, span: &Span) -> Result<u64> {
-        self.db().backend.approx_bytes(span, cluster::spill::Count::RowsAndSpills)
+        let (db, own) = (self.db(), self.overlay().and_then(|overlay| overlay.large.get()));
+        let committed = db.participant.large.unresolved(self.ts());
+        let areas = committed.iter().map(|large| &**large).chain(own).filter(|large| large.touches(span));
+        let spilled =
+            areas.map(|large| db.backend.engine().approx_intent_bytes(&large.writes().entries_of(span)));
+        Ok(self.approx_bytes(span)? + spilled.sum::<storage::Result<u64>>()?)
     }
 }
 

@@ -223,7 +223,7 @@ impl SpillArea {
     }
 
     /// The entries of the keys of a span, and perhaps of some behind it.
-    pub(super) fn entries_of(&self, span: &Span) -> Span {
+    pub(crate) fn entries_of(&self, span: &Span) -> Span {
         let hi = match span.hi.split_last() {
             None => prefix_end(&self.prefix),
             // A key that is the bound less its zero byte has its entries above the bound: see `key::cursor`.
