@@ -7,6 +7,7 @@ use crate::info::locks::SessionLocks;
 use crate::log::{LogContext, STATEMENT, bounded, millis};
 use crate::session_line;
 use crate::shared::{Phase, SessionHandle};
+use crate::syntax::normal::Parameters;
 use crate::syntax::secrets::shown_text;
 use crate::txn_error::mode_name;
 use std::sync::{Arc, Weak};
@@ -58,7 +59,11 @@ impl Session {
         let log = &self.settings.live().log;
         log.lock_waits.then(|| {
             let (session, locks) = (self.entry.handle.clone(), Arc::downgrade(self.locks()));
-            Watcher::spawn(log_waits(session, locks, prepared.text(), log.long_wait))
+            let text = match prepared.counted.lock().parameters {
+                Parameters::OfClient => prepared.text(),
+                Parameters::OfLiterals => session.activity.lock().query.as_str().into(),
+            };
+            Watcher::spawn(log_waits(session, locks, text, log.long_wait))
         })
     }
 }
