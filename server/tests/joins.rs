@@ -94,11 +94,10 @@ async fn the_arms_of_an_or_give_join_keys_and_bounds(client: &Client) {
 }
 
 async fn the_values_show_what_the_arms_of_an_or_share(client: &Client) {
-    let arms =
-        (0..10).map(|arm| format!("(doc ->> 'kind' = ${} and id + 0 = ${})", 2 * arm + 1, 2 * arm + 2));
+    let arms = (0..10).map(|arm| format!("(state <> ${} and id + 0 = ${})", 2 * arm + 1, 2 * arm + 2));
     let filter = arms.collect::<Vec<_>>().join(" or ");
-    let values = |last_kind: u32| {
-        let values = (1..10).map(|id| format!("'2', {id}")).chain([format!("'{last_kind}', 1")]);
+    let values = |last_state: &str| {
+        let values = (1..10).map(|id| format!("'open', {id}")).chain([format!("'{last_state}', 5000")]);
         values.collect::<Vec<_>>().join(", ")
     };
     for (name, order) in [("streamed", ""), ("sorted", "order by id + 0")] {
@@ -106,10 +105,11 @@ async fn the_values_show_what_the_arms_of_an_or_share(client: &Client) {
             .batch_execute(&format!("prepare {name} as select id from task where {filter} {order}"))
             .await
             .unwrap();
-        let shown = plan(client, &format!("execute {name} ({})", values(2))).await;
-        assert_eq!(shown.matches("'kind'").count(), 1, "{shown}");
-        assert_eq!(read(client, &format!("execute {name} ({})", values(2))).await.0, "2 3 4 5 6 7 8 9");
-        assert_eq!(read(client, &format!("execute {name} ({})", values(1))).await.0, "1 2 3 4 5 6 7 8 9");
+        let [shared, apart] = ["open", "done"].map(|state| format!("execute {name} ({})", values(state)));
+        let shown = plan(client, &shared).await;
+        assert_eq!(shown.matches("'open'").count(), 1, "{shown}");
+        assert_eq!(read(client, &shared).await.0, "1 2 3 4 5 6 7 8 9");
+        assert_eq!(read(client, &apart).await.0, "1 2 3 4 5 6 7 8 9 5000");
     }
 }
 
