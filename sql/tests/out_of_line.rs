@@ -75,6 +75,23 @@ async fn an_unchanged_value_is_not_written_again() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_exact_text_search_reads_no_document() {
+    let node = start(SimVfs::new(1)).await;
+    let mut client = with_megabyte(&node).await;
+    client.rows("UPDATE t SET v = repeat('red fox ', 9000) WHERE k = 1").await;
+    client.rows("CREATE INDEX ON t USING gin (to_tsvector('english', v))").await;
+    let mut txn = node.db.begin(TxnOptions::default());
+    txn.put(value_keys(&node).await.remove(0).into(), vec![0; 9].into());
+    txn.commit().await.unwrap();
+
+    for target in ["k", "sum(k)"] {
+        let search = |words| format!("SELECT {target} FROM t WHERE to_tsvector('english', v) @@ '{words}'");
+        assert_eq!(client.rows(&search("red & (fo:* | hound)")).await, "1");
+        assert_eq!(client.error(&search("red <-> fox")).await, "XX001");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn only_statements_that_read_a_damaged_value_fail() {
     let node = start(SimVfs::new(1)).await;
     let mut client = with_megabyte(&node).await;

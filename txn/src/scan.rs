@@ -227,15 +227,14 @@ impl Core {
         }
         let after = self.last.as_deref().filter(|_| self.cache_room > 0).map(Key::copy_from_slice);
         let has_read = !self.at_end;
-        match self.read(mode, max_rows, max_bytes, out) {
-            Err(Error::Storage(storage::Error::WouldBlock)) if !out.is_empty() => self.base = None,
-            Err(error) => {
-                self.base = None;
+        let read = self.read(mode, max_rows, max_bytes, out);
+        let ticket = self.ticket.filter(|_| has_read && self.has_read_newest());
+        if let Err(error) = read {
+            self.base = None;
+            if out.is_empty() || !matches!(error, Error::Storage(storage::Error::WouldBlock)) {
                 return Err(error);
             }
-            Ok(()) => {}
         }
-        let ticket = self.ticket.filter(|_| has_read && self.has_read_newest());
         self.end_block(out)?;
         if let Some(ticket) = ticket {
             self.cache(ticket, after.as_deref(), out);

@@ -10,6 +10,7 @@
 //! `sorted_list` and `value_list`: IN lists. `domain`: the checks of domains. `routine`: the bodies of user-defined functions.
 //! `tableless`: the queries of bodies that run without a session. `sort_key`: the order of rows.
 //! `stored_calls`: privileges on what checks of domains and partition keys call. `comparison`: operators that need no call.
+//! `fold`: constant folding.
 
 mod assign;
 mod builtin;
@@ -18,6 +19,7 @@ mod comparison;
 mod compile;
 mod domain;
 mod eval;
+mod fold;
 mod json;
 pub mod routine;
 pub mod set_function;
@@ -36,6 +38,7 @@ pub use compile::{Slots, compile};
 pub(crate) use domain::domain_predicate;
 pub use domain::{DomainCheck, DomainRules, bind_domain_check};
 pub use eval::{Compiled, EvalContext};
+pub(crate) use fold::fold;
 pub use set_function::{SetFunction, side_by_side, table_function};
 pub use sort_key::{CallOrder, compare_keys};
 pub(crate) use stored_calls::StoredCalls;

@@ -143,7 +143,7 @@ pub use stable_calls::{StableCall, StableCalls};
 pub use table_read::{Indexes, Reached, choose, has_volatile, reach, reach_as, reach_cheapest};
 pub use tables::locks_of;
 pub use tables::{Locks, TableUse};
-pub use terms::TermSearch;
+pub use terms::{BoundSearch, TermSearch};
 
 use crate::catalog::CatalogSnapshot;
 use crate::expr::Compiled;

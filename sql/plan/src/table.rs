@@ -14,7 +14,7 @@
 //! - A vector index has no entries: see `vector_index`.
 //!
 //! `value` maps types to physical kinds, `nested` has the keys of values with others inside, `codec` is the table, `index` its
-//! indexes, `system` the system columns; `exclusion`: those of exclusion constraints; `current`: what ALTER TYPE leaves as it
+//! indexes, `index_expr` their expressions, `system` the system columns; `exclusion`: those of exclusion constraints; `current`: what ALTER TYPE leaves as it
 //! was in the rows; `shadow_table`: the table as an ALTER TABLE that is in progress will leave it; `violation`: errors for rows
 //! that break a constraint; `stats`: what is counted of its reads and writes; `partitions`: which partition takes a row;
 //! `columnar`: what it wants of its columnar copy; `path_column`: parts of jsonb values as columns.
@@ -30,6 +30,7 @@ mod covering;
 mod current;
 mod exclusion;
 mod index;
+mod index_expr;
 mod inverted;
 mod nested;
 mod out_of_line;
@@ -52,11 +53,12 @@ pub use columnar::{Columnar, ColumnarFormat};
 pub use covering::can_store_included;
 pub use exclusion::Exclusion;
 pub use index::{Entries, Entry, IndexCodec, IndexPart, IndexSource};
+pub(crate) use index_expr::IndexExpr;
 pub use inverted::{
     BoxSearch, DistanceSearch, Inverted, InvertedColumn, NearestCell, Operator, RangeSearch, Search, Side,
     is_searchable,
 };
-pub(crate) use inverted::{Class, DistanceFunction};
+pub(crate) use inverted::{Class, DistanceFunction, MAX_OF_ALL};
 pub(crate) use nested::push_item;
 pub use nested::push_value;
 pub use out_of_line::{LargeValue, UNFETCHED, is_out_of_line};

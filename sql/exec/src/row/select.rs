@@ -345,6 +345,7 @@ pub(super) async fn scan(
     };
     let (read, mut now) = (read.by(path), 0);
     loop {
+        let read = read.of_block(cursor.is_exact());
         while let Some(((key, row), view)) = cursor.next_with_view() {
             if *left == Some(0) {
                 return Ok(Progress::Done(format!("SELECT {sent}")));

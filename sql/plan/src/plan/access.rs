@@ -38,6 +38,8 @@ pub struct TableRead {
     pub ordered: bool,
     /// A nested loop reads it through a vector index. `access` is then the access path of the filter alone.
     pub nearest: Option<Box<Nearest>>,
+    /// The same read without the text searches in its filter, for the blocks of which `Cursor::is_exact` holds.
+    pub(super) if_exact: Option<Box<TableRead>>,
     /// A LIMIT may end it.
     pub(super) limited: bool,
     /// Other access paths to the same rows: see `cost`.
@@ -56,8 +58,8 @@ pub(super) struct Request {
     pub(super) order_by: Vec<SortKey>,
     /// Otherwise the values only make the filter faster.
     pub(super) may_narrow: bool,
-    /// The arms of a long OR may have equal values, which are then compared once.
-    pub(super) may_factor: bool,
+    /// A call can be computed once, or the arms of a long OR may have equal values, which are then compared once.
+    pub(super) may_simplify: bool,
     /// Nothing is known of the rows without those values, as with a filter of documents.
     pub(super) needs_values: bool,
 }
@@ -271,6 +273,12 @@ impl Access {
 }
 
 impl TableRead {
+    /// The read whose filter the rows of a block have yet to pass.
+    #[inline]
+    pub fn of_block(&self, is_exact: bool) -> &TableRead {
+        self.if_exact.as_deref().filter(|_| is_exact).unwrap_or(self)
+    }
+
     /// Positions of the columns that have to be decoded before `filter` is evaluated.
     pub fn filter_columns(&self) -> &[usize] {
         self.filtered.as_ref().unwrap_or(&self.wanted)

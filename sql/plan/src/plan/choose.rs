@@ -140,8 +140,19 @@ fn min_cost(read: &TableRead, contents: &Contents<'_>, reader: ReaderKind) -> Op
     if cost < BATCH_START {
         return Some(cost);
     }
-    let rivals = read.rivals.iter().map(|rival| contents.cost(&rival.access, reader).0);
-    (named.is_known || read.access.is_whole()).then(|| rivals.fold(cost, f64::min))
+    let recheck = recheck_cost(read);
+    let with_recheck = |path: &TableRead| {
+        let (cost, named) = contents.cost(&path.access, reader);
+        let may_be_exact = reader == ReaderKind::Row && path.if_exact.is_some();
+        cost + if may_be_exact { 0.0 } else { named.rows * recheck }
+    };
+    (named.is_known || read.access.is_whole())
+        .then(|| read.paths().map(with_recheck).fold(f64::MAX, f64::min))
+}
+
+/// Of the operators that one of its access paths searches an inverted index for, on one row.
+fn recheck_cost(read: &TableRead) -> f64 {
+    read.paths().map(|path| path.access.recheck_cost()).fold(0.0, f64::max)
 }
 
 fn gains(read: &TableRead, query: &Query, contents: &Contents<'_>, wanted: Option<f64>) -> bool {
@@ -154,7 +165,7 @@ fn gains(read: &TableRead, query: &Query, contents: &Contents<'_>, wanted: Optio
     let predicates: Vec<&Expr> = query.filter.iter().flat_map(conjuncts_of).collect();
     let passing = (contents.rows * contents.share_passing(&predicates)).max(1.0);
     let given = wanted.map_or(passing, |wanted| wanted.min(passing));
-    let scan = contents.cost_of_scan(contents.rows, ReaderKind::Batch);
+    let scan = contents.cost_of_scan(contents.rows, ReaderKind::Batch) + contents.rows * recheck_cost(read);
     let all = min_cost(read, contents, ReaderKind::Batch).map_or(scan, |cost| cost.min(scan));
     // The batch executor knows no order of a table: it reads all before it gives the first row.
     let by_batches = if query.order_by.is_empty() { all * given / passing } else { all + passing * SORT };

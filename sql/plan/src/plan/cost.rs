@@ -163,7 +163,11 @@ impl Contents<'_> {
             Some(_) => self.rows + joined,
             None => self.rows * ROW + joined,
         };
-        if access.is_whole() { scan } else { scan.min(self.cost(access, ReaderKind::Row).0 + joined) }
+        if access.is_whole() {
+            return scan;
+        }
+        let ((cost, named), recheck) = (self.cost(access, ReaderKind::Row), access.recheck_cost());
+        (scan + self.rows * recheck).min(cost + named.rows * recheck + joined)
     }
 
     /// Of fetching one row's value of a column, by its number.
@@ -196,10 +200,7 @@ impl Contents<'_> {
             return None;
         }
         // Each access path evaluates the operators of an inverted index on all rows that it reads.
-        let recheck_cost = |access: &Access| match access.term_search() {
-            Some(Access::Terms(search)) if named.is_known => search.recheck_cost(),
-            _ => 0.0,
-        };
+        let recheck_cost = |access: &Access| if named.is_known { access.recheck_cost() } else { 0.0 };
         let recheck = rivals.clone().map(recheck_cost).fold(recheck_cost(planned), f64::max);
         min += named.rows * recheck;
         let is_wide = named.is_known || (reader == ReaderKind::Batch && named.rows > MAX_ASSUMED);
@@ -225,6 +226,16 @@ impl Contents<'_> {
     }
 }
 
+impl Access {
+    /// What the operators that it searches an inverted index for cost on one row.
+    pub(super) fn recheck_cost(&self) -> f64 {
+        match self.term_search() {
+            Some(Access::Terms(search)) => search.recheck_cost(),
+            _ => 0.0,
+        }
+    }
+}
+
 impl TableRead {
     /// The access path for one execution in the row executor. Without statistics it is the planned one.
     pub fn cheapest(
@@ -246,7 +257,7 @@ impl TableRead {
         let known = cost(self.by(&path));
         let Some(request) = &self.request else { return Ok(path) };
         let listed = self.by(&path).filter.as_ref().map_or(0, |filter| filter.listed_values(eval.params));
-        let speeds_filter = is_worth_sorting(known, listed) || (request.may_factor && known > WORTH);
+        let speeds_filter = is_worth_sorting(known, listed) || (request.may_simplify && known > WORTH);
         let is_tried = speeds_filter || request.needs_values || (request.may_narrow && known > WORTH);
         let custom = is_tried.then(|| self.custom(request, &contents, eval)).transpose()?;
         let is_better = |custom: &TableRead| match request.needs_values {

@@ -4,62 +4,13 @@
 use super::pull_up::{factor, factor_disjunctions};
 use super::table_read::depends_on_rows;
 use crate::bind::conjuncts_of;
-use crate::expr::{EvalContext, compile};
+use crate::expr::{EvalContext, compile, fold};
 use crate::functions::document;
-use crate::ir::{CastKind, Expr, ExprKind, Query, Rewrite, rewrite};
-use crate::types::Datum;
+use crate::ir::{CastKind, Expr, ExprKind, Query, rewrite};
 use crate::{Oid, Result};
 
 /// Fewer arms of an OR are not worth a custom plan.
 const MIN_FACTORED_ARMS: usize = 8;
-
-/// Replaces a parameter, or a node whose operands are constants. Operands come before what uses them.
-pub(super) fn fold(e: &mut Expr, eval: &EvalContext<'_>) -> Result<()> {
-    let decides = matches!(e.kind, ExprKind::Or(_));
-    let is = |e: &Expr, wanted: bool| matches!(e.kind, ExprKind::Const(Datum::Bool(own)) if own == wanted);
-    let is_null = |e: &Expr| matches!(e.kind, ExprKind::Const(Datum::Null));
-    match &mut e.kind {
-        ExprKind::Param(number) => {
-            if let Some(value) = eval.params.get(usize::from(*number) - 1) {
-                e.kind = ExprKind::Const(value.clone());
-            }
-        }
-        ExprKind::And(parts) | ExprKind::Or(parts) => {
-            let can_drop = |part: &Expr| part.properties(None).allows(Rewrite::Move) && !part.returns_set();
-            parts.retain(|part| !is(part, !decides));
-            if parts.iter().any(|part| is(part, decides)) && parts.iter().all(can_drop) {
-                e.kind = ExprKind::Const(Datum::Bool(decides));
-            } else if parts.len() <= 1 {
-                e.kind = parts.pop().map_or(ExprKind::Const(Datum::Bool(!decides)), |only| only.kind);
-            }
-        }
-        ExprKind::Case { operand: None, arms, otherwise } => {
-            arms.retain(|(when, _)| !is(when, false) && !is_null(when));
-            match arms.first_mut() {
-                Some((when, then)) if is(when, true) => e.kind = then.kind.clone(),
-                Some(_) => {}
-                None => e.kind = otherwise.take().map_or(ExprKind::Const(Datum::Null), |value| value.kind),
-            }
-        }
-        ExprKind::Coalesce(items) => {
-            let mut candidates = items.iter().filter(|item| !is_null(item));
-            if let Some(first) = candidates.next()
-                && (matches!(first.kind, ExprKind::Const(_)) || candidates.next().is_none())
-            {
-                e.kind = first.kind.clone();
-            }
-        }
-        ExprKind::Call { function, .. } if *function >= Oid::FIRST_USER => {}
-        ExprKind::Call { .. }
-        | ExprKind::Cast { kind: CastKind::Function(_) | CastKind::Relabel | CastKind::Length, .. }
-        | ExprKind::Array { .. }
-        | ExprKind::MinMax { .. }
-        | ExprKind::IsNull { .. }
-        | ExprKind::Not(_) => evaluate(e, eval),
-        _ => {}
-    }
-    Ok(())
-}
 
 /// As `fold`, for a plan that serves one execution only. A filter or sort of documents is also computed if it is only stable,
 /// as with `jsonb_build_object`.
@@ -122,20 +73,22 @@ pub(super) fn has_long_disjunction(filter: &Expr) -> bool {
     })
 }
 
-/// One that ends in an error stays: the error is due only when a row requests it.
-fn evaluate(e: &mut Expr, eval: &EvalContext<'_>) {
-    let mut is_constant = true;
-    e.for_each_child(&mut |child| is_constant &= matches!(child.kind, ExprKind::Const(_)));
-    if !is_constant {
-        return;
-    }
-    let properties = e.own_properties(None);
-    if properties.allows(Rewrite::Move)
-        && !properties.is_stable
-        && let Ok(value) = compile(e, &|_| None).and_then(|compiled| compiled.eval(eval, &[]))
-    {
-        e.kind = ExprKind::Const(value);
-    }
+/// Whether it calls a function of nothing but parameters and constants, such as `upper($1)`. A generic plan does so for each row.
+pub(super) fn has_foldable_call(filter: &Expr) -> bool {
+    rewrite::any(filter, &|e| {
+        matches!(e.kind, ExprKind::Call { function, .. } if function < Oid::FIRST_USER)
+            && has_parameter(e)
+            && !depends_on_rows(e)
+            && !e.properties(None).is_stable
+    })
+}
+
+/// Whether it converts a constant, as `amount > 100` does for a `numeric`. Only its value can imply the predicate of an index.
+pub(super) fn has_converted_constant(filter: &Expr) -> bool {
+    rewrite::any(filter, &|e| match &e.kind {
+        ExprKind::Cast { kind: CastKind::Function(_), arg, .. } => matches!(arg.kind, ExprKind::Const(_)),
+        _ => false,
+    })
 }
 
 /// Whether an arm of an OR, a part of one, or the choice of a CASE or COALESCE is the same for all rows.

@@ -74,7 +74,10 @@ impl DistanceScan {
         if operand.is_null() {
             return Ok(None);
         }
-        let filter = self.filter.as_ref().map_or(Ok(Search::Everything), |filter| filter.terms(eval))?;
+        let filter = self
+            .filter
+            .as_ref()
+            .map_or(Ok(Search::Everything), |filter| filter.bind(eval).map(|bound| bound.terms))?;
         self.function.search(&operand, filter).map(Some)
     }
 }

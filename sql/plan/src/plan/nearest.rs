@@ -10,7 +10,6 @@ use super::predicate::guards_first;
 use super::select::wanted_columns;
 use super::size::Contents;
 use super::table_read::{depends_on_rows, slot_of};
-use crate::bind::{is_implied, same_over};
 use crate::expr::{Compiled, compile};
 use crate::ir::{CastKind, Distinct, Expr, ExprKind, FromIndex, Query, SortKey};
 use crate::table::{IndexSource, TableCodec, VectorIndex};
@@ -103,7 +102,7 @@ pub(super) fn index_for<'c>(
         index.is_valid
             && index.metric == metric
             && is_source(&args[1 - operand], &index.source, codec)
-            && index.predicate.as_ref().is_none_or(|own| is_implied(&own.bound, conjuncts, TABLE))
+            && index.predicate.as_ref().is_none_or(|own| own.is_implied_by(conjuncts, TABLE))
     };
     let index = codec.vector_indexes.iter().filter(serves).min_by_key(|index| index.predicate.is_none())?;
     Some((index, operand))
@@ -111,7 +110,7 @@ pub(super) fn index_for<'c>(
 
 fn is_source(e: &Expr, source: &IndexSource, codec: &TableCodec) -> bool {
     match (source, &e.kind) {
-        (IndexSource::Expression(stored), _) => same_over(e, &stored.bound, TABLE),
+        (IndexSource::Expression(stored), _) => stored.is(e, TABLE),
         (IndexSource::Column(at), ExprKind::Column(column)) => {
             slot_of(*column, TABLE, codec.width()) == Some(*at)
         }
@@ -134,7 +133,7 @@ impl Nearest {
         let mut conjuncts: Vec<Expr> = conjuncts.iter().copied().cloned().collect();
         guards_first(&mut conjuncts);
         let filter = ColumnsExpr::all_of(conjuncts.clone(), codec)?;
-        conjuncts.retain(|e| index.predicate.as_ref().is_none_or(|own| !is_implied(e, &[&own.bound], TABLE)));
+        conjuncts.retain(|e| index.predicate.as_ref().is_none_or(|own| !own.implies(e)));
         let is_of_attributes = |e: &&Expr| {
             columns_of(e, codec).is_ok_and(|own| !own.iter().any(|at| distance.columns.contains(at)))
         };

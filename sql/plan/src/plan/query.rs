@@ -10,13 +10,13 @@
 use super::access::{Access, TableRead};
 use super::choose::{executor, forced_to_rows};
 use super::cost::{FETCH, ROW, ReaderKind, SMALL_JOB, is_worth_sorting};
-use super::custom::{custom_query, fold, is_open_document_filter};
+use super::custom::{custom_query, is_open_document_filter};
 use super::function_scan::FunctionScan;
 use super::nearest::distance_key;
 use super::nested::{Calls, NestedPlan, NestedQuery, NestedSource, Rewritten, Sizes, plan_nested, rewritten};
 use super::size::{Contents, rows_of};
 use super::stable_calls::StableCalls;
-use crate::expr::EvalContext;
+use crate::expr::{EvalContext, fold};
 use crate::ir::{FromKind, Query, rewrite};
 use crate::types::{Datum, order};
 use crate::{Oid, Result};
@@ -214,14 +214,13 @@ impl QueryPlan {
             .and_then(|generic| generic.plan.as_ref())
             .filter(|plan| plan.calls == Calls::None && plan.vector_indexes.is_empty());
         // A system catalog may have to be built first.
-        plan.is_some_and(|plan| {
-            plan.query.cost.total() < PLANNING && plan.query.finds_its_rows(&never_blocks)
-        }) && !self.needs_values.load(Ordering::Relaxed)
+        plan.is_some_and(|plan| plan.query.cost.total() < PLANNING && plan.query.finds_its_rows(&|_| true))
+            && !self.needs_values.load(Ordering::Relaxed)
     }
 
     /// Whether the row executor can run it, and reads nothing but stored rows for it.
     pub(super) fn only_scans(&self) -> bool {
-        self.shape().is_some_and(|shape| shape.finds_its_rows(&never_blocks))
+        self.shape().is_some_and(|shape| shape.finds_its_rows(&|_| true))
     }
 
     /// Whether it wants the nearest rows of one table that has a vector index. Where the values of its parameters matter, it gets
@@ -336,11 +335,6 @@ fn searched_rows(plan: &NestedPlan) -> f64 {
         }
     });
     rows
-}
-
-/// A sample waits for the disk on the thread that reads it.
-fn never_blocks(read: &TableRead) -> bool {
-    !matches!(read.access, Access::Sample(_))
 }
 
 fn has_small_result(query: &NestedQuery, eval: &EvalContext<'_>) -> bool {

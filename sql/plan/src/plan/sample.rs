@@ -4,9 +4,8 @@
 //! `SYSTEM` leaves the last bits of a key out of the hash if the key ends in an integer. Neighboring rows then form a block, and a
 //! scan can seek from one sampled block to the next.
 
-use super::custom::fold;
 use crate::Result;
-use crate::expr::EvalContext;
+use crate::expr::{EvalContext, fold};
 use crate::ir::{Expr, ExprKind, FromKind, Query, SampleMethod, rewrite};
 use crate::table::TableCodec;
 use crate::types::Datum;

@@ -17,15 +17,18 @@ pub(super) use covering::Wanted;
 
 use super::access::{Access, RangeBound, Request, TableRead};
 use super::cost::ReaderKind;
-use super::custom::{has_long_disjunction, has_open_document_filter, has_optional_predicate, has_parameter};
+use super::custom::{
+    has_converted_constant, has_foldable_call, has_long_disjunction, has_open_document_filter,
+    has_optional_predicate, has_parameter,
+};
 use super::predicate::{conjunction, guards_first};
 use super::size::Contents;
 use super::{DistanceScan, TermSearch};
-use crate::bind::{conjuncts_of, is_implied, same_over};
+use crate::bind::{conjuncts_of, same_over};
 use crate::catalog::IndexState;
 use crate::expr::{Compiled, compile};
 use crate::ir::{CastKind, ColumnRef, Expr, ExprKind, FromIndex, Properties, Rewrite, SortKey, rewrite};
-use crate::table::{IndexSource, TableCodec};
+use crate::table::{IndexExpr, IndexSource, TableCodec};
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError};
 use smallvec::SmallVec;
@@ -55,8 +58,7 @@ impl Part<'_> {
 #[derive(Clone, Copy)]
 enum PartSource<'a> {
     Column(usize),
-    /// An index expression, over range 0.
-    Expression(&'a Expr),
+    Expression(&'a IndexExpr),
 }
 
 /// Which of a table's indexes may be chosen.
@@ -130,17 +132,21 @@ pub(super) fn choose_if(
     let needs_values =
         codec.has_documents() && !read.is_single() && filter.is_some_and(has_open_document_filter);
     if let Some(filter) = filter.filter(|_| !read.is_single()) {
-        let may_narrow =
-            needs_values || has_optional_predicate(filter) || (has_parameter(filter) && has_computed_index());
+        let has_partial_index = codec.indexes.iter().any(|index| index.predicate.is_some());
+        let may_narrow = needs_values
+            || has_optional_predicate(filter)
+            || (has_parameter(filter) && has_computed_index())
+            || (has_partial_index && has_converted_constant(filter));
         let has_list = read.paths().flat_map(|path| &path.filter).any(|filter| filter.listed_values(&[]) > 0);
-        let may_factor = has_long_disjunction(filter);
-        read.request = (may_narrow || has_list || may_factor).then(|| {
+        let is_foldable = || read.paths().any(|path| path.filter.is_some()) && has_foldable_call(filter);
+        let may_simplify = has_long_disjunction(filter) || is_foldable();
+        read.request = (may_narrow || has_list || may_simplify).then(|| {
             Box::new(Request {
                 range,
                 filter: filter.clone(),
                 order_by: order_by.to_vec(),
                 may_narrow,
-                may_factor,
+                may_simplify,
                 needs_values,
             })
         });
@@ -313,7 +319,30 @@ impl Chooser<'_> {
 
     /// With its filters.
     fn read(&self, choice: Choice, first: &[usize], limited: bool) -> Result<TableRead> {
-        let Reached { mut read, mut rest, .. } = self.reach(choice, first, limited);
+        let mut read = self.filtered(self.reach(choice, first, limited))?;
+        if let Access::Terms(search) = &read.access
+            && !search.guaranteed_if_exact.is_empty()
+        {
+            read.if_exact = self.exact_read(search.index, first, limited)?.map(Box::new);
+        }
+        Ok(read)
+    }
+
+    /// The read through an inverted index whose search has turned out exact.
+    fn exact_read(&self, index: usize, first: &[usize], limited: bool) -> Result<Option<TableRead>> {
+        let Some((search, consumed)) = self.term_search(index)? else { return Ok(None) };
+        let guaranteed = Vec::from_iter(search.guaranteed_if_exact.iter().map(|at| self.conjuncts[*at]));
+        let mut reached =
+            self.reach(Choice { score: 0, access: Access::Terms(search), consumed }, first, limited);
+        reached.rest.retain(|conjunct| !guaranteed.iter().any(|own| same_over(conjunct, own, self.range)));
+        let mut read = self.filtered(reached)?;
+        // A document that only the index has searched stays out of line.
+        let unread = read.wanted.iter().copied().filter(|column| !read.needed_columns().contains(column));
+        read.null_tested.extend(Vec::from_iter(unread));
+        Ok(Some(read))
+    }
+
+    fn filtered(&self, Reached { mut read, mut rest, .. }: Reached) -> Result<TableRead> {
         rest.retain(|conjunct| !read.skips(conjunct, self.range));
         read.recheck = if rest.len() == self.conjuncts.len() { None } else { self.whole_filter()? };
         read.filtered = super::select::wanted_columns(rest.iter(), self.range, self.codec.width());
@@ -363,6 +392,7 @@ impl Chooser<'_> {
             rivals,
             forgoes_index: false,
             nearest: None,
+            if_exact: None,
             request: None,
         };
         Reached { read, bounds, rest }
@@ -500,10 +530,9 @@ impl Chooser<'_> {
     /// Whether an index has every row that the filter lets pass.
     fn is_usable(&self, index: usize) -> bool {
         let index = &self.codec.indexes[index];
-        let implied = |predicate: &Expr| is_implied(predicate, self.conjuncts, self.range);
         self.indexes == Indexes::All
             && index.state == IndexState::Public
-            && index.predicate.as_ref().is_none_or(|p| implied(&p.bound))
+            && index.predicate.as_ref().is_none_or(|own| own.is_implied_by(self.conjuncts, self.range))
     }
 
     /// Whether an expression of the query is what a key or index column holds.
@@ -511,7 +540,7 @@ impl Chooser<'_> {
         match part.source {
             PartSource::Column(column) => self.column(expr) == Some(column),
             PartSource::Expression(stored) => {
-                same_over(expr, stored, self.range) || self.is_collation_key(expr, part)
+                stored.is(expr, self.range) || self.is_collation_key(expr, part)
             }
         }
     }
@@ -546,7 +575,7 @@ impl Chooser<'_> {
         let parts = self.codec.indexes[index].parts.iter().map(|of| {
             let (source, never_null) = match &of.source {
                 IndexSource::Column(at) => (PartSource::Column(*at), never_null(*at)),
-                IndexSource::Expression(expr) => (PartSource::Expression(&expr.bound), false),
+                IndexSource::Expression(expr) => (PartSource::Expression(expr), false),
             };
             Part { source, ty: of.ty.oid, order: of.order, never_null, is_inexact: of.inexact.is_some() }
         });

@@ -1,14 +1,14 @@
-//! The predicates of a filter that an inverted index can find candidates for. It guarantees none of them.
+//! The predicates of a filter that an inverted index can find candidates for. It guarantees none of them when it is planned. Most
+//! text searches turn out to be exact once their operands are known, and their candidates then need no recheck.
 
 use super::cost::{CALL, RECHECK};
 use super::table_read::{comparable, depends_on_rows, slot_of};
 use crate::Result;
-use crate::bind::same_over;
 use crate::expr::{Compiled, EvalContext, compile};
 use crate::functions::trigram;
 use crate::ir::{CastKind, Expr, ExprKind, FromIndex};
 use crate::registry::Registry;
-use crate::table::{Class, IndexSource, InvertedColumn, Operator, Search, Side, TableCodec};
+use crate::table::{Class, IndexSource, InvertedColumn, MAX_OF_ALL, Operator, Search, Side, TableCodec};
 use crate::types::Datum;
 
 /// The items of `operator ANY (array)` up to which an index is searched: it follows all their terms side by side.
@@ -21,7 +21,17 @@ pub struct TermSearch {
     pub index: usize,
     /// The rows have to come in key order.
     pub is_sorted: bool,
-    predicate: Predicate,
+    /// The conjuncts that an exact search guarantees, by their positions.
+    pub(super) guaranteed_if_exact: Vec<usize>,
+    /// One for each conjunct that it goes by.
+    predicates: Vec<Predicate>,
+}
+
+/// A `TermSearch` with the values of one execution.
+pub struct BoundSearch {
+    pub terms: Search,
+    /// The terms hold only for rows that pass the conjuncts which `TableRead::if_exact` leaves out.
+    pub is_exact: bool,
 }
 
 #[derive(Debug)]
@@ -77,23 +87,41 @@ impl TermSearch {
 
     /// What evaluating its predicates on a row costs, beyond a comparison.
     pub(super) fn recheck_cost(&self) -> f64 {
-        self.predicate.cost()
+        self.predicates.iter().map(Predicate::cost).sum()
     }
 
-    /// The terms to look for, with the values of one execution.
-    pub fn terms(&self, eval: &EvalContext<'_>) -> Result<Search> {
-        self.predicate.terms(eval)
+    pub fn bind(&self, eval: &EvalContext<'_>) -> Result<BoundSearch> {
+        let mut is_exact = !self.guaranteed_if_exact.is_empty() && self.predicates.len() <= MAX_OF_ALL;
+        let mut parts = vec![];
+        for predicate in &self.predicates {
+            match predicate.text_search().map(|test| (test, test.operand.eval(eval, &[]))) {
+                Some((test, Ok(operand))) => {
+                    is_exact &= Class::matches_exactly(&operand)?;
+                    parts.push(test.search(&operand, eval)?);
+                }
+                // The filter decides whether its error is raised.
+                Some((_, Err(_))) => is_exact = false,
+                None => parts.push(predicate.terms(eval)?),
+            }
+        }
+        Ok(BoundSearch { terms: Search::all(parts), is_exact })
     }
 
     /// The fraction of the rows that are candidates. `None`: `of_test` does not know that of some operator.
     pub(super) fn share(&self, of_test: Selectivity<'_>) -> Option<f64> {
-        self.predicate.share(of_test)
+        self.predicates.iter().map(|predicate| predicate.share(of_test)).product()
     }
 }
 
 type Selectivity<'s> = &'s dyn Fn(&TermTest) -> Option<f64>;
 
 impl Predicate {
+    /// The operator, if the predicate is nothing but `tsvector @@ tsquery`.
+    fn text_search(&self) -> Option<&TermTest> {
+        let Predicate::Operator(test) = self else { return None };
+        (matches!(test.operator, Operator::Matches) && !test.is_any).then_some(test)
+    }
+
     fn cost(&self) -> f64 {
         match self {
             Predicate::Operator(test) => match (test.position, test.operator, test.class) {
@@ -143,15 +171,16 @@ impl Matcher<'_> {
         index: usize,
         conjuncts: &[&Expr],
     ) -> Result<Option<(TermSearch, Vec<usize>)>> {
-        let (mut all, mut used) = (vec![], vec![]);
+        let (mut predicates, mut used, mut guaranteed_if_exact) = (vec![], vec![], vec![]);
         for (at, conjunct) in conjuncts.iter().enumerate() {
             if let Some(predicate) = self.predicate(conjunct)? {
-                all.push(predicate);
+                guaranteed_if_exact.extend(predicate.text_search().map(|_| at));
+                predicates.push(predicate);
                 used.push(at);
             }
         }
-        Ok((!all.is_empty())
-            .then_some((TermSearch { index, is_sorted: true, predicate: Predicate::All(all) }, used)))
+        let search = TermSearch { index, is_sorted: true, guaranteed_if_exact, predicates };
+        Ok((!used.is_empty()).then_some((search, used)))
     }
 
     /// What holds wherever an expression is true.
@@ -224,7 +253,7 @@ impl Matcher<'_> {
     /// Whether an expression of the query is what a column of the index holds, also behind a relabelling cast.
     pub(super) fn is(&self, expr: &Expr, column: &InvertedColumn) -> bool {
         match (&expr.kind, &column.source) {
-            (_, IndexSource::Expression(stored)) if same_over(expr, &stored.bound, self.range) => true,
+            (_, IndexSource::Expression(stored)) if stored.is(expr, self.range) => true,
             (ExprKind::Column(named), IndexSource::Column(at)) => {
                 slot_of(*named, self.range, self.width) == Some(*at)
             }

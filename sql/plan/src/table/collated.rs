@@ -13,7 +13,8 @@
 //! older node that comes to lead no longer reads these entries.
 
 use super::covering::Included;
-use super::index::{IndexCodec, IndexExpr, IndexPart, IndexSource, source_of};
+use super::index::{IndexCodec, IndexPart, IndexSource, source_of};
+use super::index_expr::IndexExpr;
 use crate::bind::{is_text, output_type};
 use crate::catalog::keys::second_prefix;
 use crate::catalog::{AccessMethod, CatalogSnapshot, IndexColumn, IndexDescriptor, TableDescriptor};
@@ -129,7 +130,7 @@ impl IndexCodec {
         let (mut parts, mut has_keys) = (self.parts.clone(), false);
         for (part, column) in parts.iter_mut().zip(&index.columns) {
             if let Some(collation) = collation_of(column, &part.source, part.ty, catalog) {
-                (*part, has_keys) = (part.keyed(|text| text.collation_key(collation), table)?, true);
+                (*part, has_keys) = (part.keyed(|text| text.collation_key(collation), table, catalog)?, true);
             }
         }
         Ok((has_keys || index.stores_included && index.unique).then(|| IndexCodec {
@@ -168,7 +169,12 @@ impl IndexPart {
         key.compiled.eval(&EvalContext { call: CallContext::new(&session, catalog), params: &[] }, &row)
     }
 
-    pub(super) fn keyed(&self, key: impl FnOnce(Expr) -> Expr, table: &TableDescriptor) -> Result<IndexPart> {
+    pub(super) fn keyed(
+        &self,
+        key: impl FnOnce(Expr) -> Expr,
+        table: &TableDescriptor,
+        catalog: &CatalogSnapshot,
+    ) -> Result<IndexPart> {
         let text = match &self.source {
             IndexSource::Expression(expr) => expr.computed.clone(),
             IndexSource::Column(at) => {
@@ -176,7 +182,7 @@ impl IndexPart {
                 Expr::new(ExprKind::Column(column), self.ty)
             }
         };
-        let key = IndexExpr::of_bound(key(text), table)?;
+        let key = IndexExpr::of_bound(key(text), table)?.with_folded_forms(catalog)?;
         let ty = key.bound.ty;
         Ok(IndexPart {
             source: IndexSource::Expression(Box::new(key)),

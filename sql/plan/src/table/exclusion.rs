@@ -4,7 +4,7 @@
 //! not overlap. So the rows that may conflict with a new one lie together, as in `EXCLUDE USING gist (room WITH =,
 //! during WITH &&)`: by room, and in each by the begin of `during`. What has no order is compared row by row.
 
-use super::index::IndexExpr;
+use super::index_expr::IndexExpr;
 use crate::bind::bind_operator;
 use crate::catalog::keys::plain_kind_of;
 use crate::catalog::{CatalogSnapshot, IndexColumn, IndexDescriptor, TableDescriptor, key_kind};

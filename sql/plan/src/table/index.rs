@@ -4,17 +4,15 @@ use super::codec::{no_key_encoding, position};
 use super::collated::{InexactKey, collated_type};
 use super::covering::Included;
 use super::exclusion::{self, Exclusion};
+use super::index_expr::IndexExpr;
 use super::inverted::Inverted;
 use super::path_index::PathIndex;
 use super::shadow_table::{Part, ShadowTable};
-use super::stale_index::{DECLARED_COLLATIONS, WRITER_TIME_LITERALS, is_stale};
+use super::stale_index::{DECLARED_COLLATIONS, is_stale};
 use super::value::push_key;
-use crate::bind::body::bind_stored_calling;
-use crate::bind::{bind_stored_expr, with_times_read};
 use crate::catalog::keys::{entries_prefix, key_kind_of};
 use crate::catalog::{CatalogSnapshot, IndexColumn, IndexDescriptor, IndexState, TableDescriptor};
-use crate::expr::{Compiled, EvalContext, compile};
-use crate::ir::Expr;
+use crate::expr::EvalContext;
 use crate::types::{Datum, TypeRef};
 use crate::words::Deferral;
 use crate::{Oid, Result, SqlError};
@@ -33,16 +31,6 @@ pub enum IndexSource {
     /// Position among the table's columns.
     Column(usize),
     Expression(Box<IndexExpr>),
-}
-
-/// An expression over the table's row (range 0), to match with a query's and to run.
-#[derive(Clone, Debug)]
-pub struct IndexExpr {
-    /// The time literals of its functions have their values under the default settings.
-    pub bound: Expr,
-    /// This is what `compiled` computes: it reads those literals under the settings of the writer.
-    pub(super) computed: Expr,
-    pub compiled: Compiled,
 }
 
 #[derive(Clone, Debug)]
@@ -92,53 +80,6 @@ pub struct Entry {
 
 /// What one row has in one index, in key order.
 pub type Entries = SmallVec<Entry, 1>;
-
-impl IndexExpr {
-    pub(super) fn into_compiled(self) -> Compiled {
-        self.compiled
-    }
-
-    pub(super) fn new(
-        text: &str,
-        want: Option<TypeRef>,
-        table: &TableDescriptor,
-        catalog: &CatalogSnapshot,
-    ) -> Result<IndexExpr> {
-        let mut bound = bind_stored_expr(catalog, text, Some(table), want)?;
-        crate::ir::expand::expand_own_row(&mut bound, table, catalog)?;
-        IndexExpr::of_bound(bound, table)
-    }
-
-    /// As `new`, for an existing index. A function body that no longer binds fails when it is called, so that the table stays
-    /// readable.
-    pub(super) fn of_index(
-        text: &str,
-        want: Option<TypeRef>,
-        index: &IndexDescriptor,
-        table: &TableDescriptor,
-        catalog: &CatalogSnapshot,
-    ) -> Result<IndexExpr> {
-        let mut bound = bind_stored_calling(catalog, text, table, want)?;
-        crate::ir::expand::expand_own_row(&mut bound, table, catalog)?;
-        IndexExpr::of_bound(bound, table)?.in_version_of(index, table)
-    }
-
-    /// An older index goes on reading time literals under the default settings, or it would miss duplicates of its rows.
-    pub(super) fn in_version_of(self, index: &IndexDescriptor, table: &TableDescriptor) -> Result<IndexExpr> {
-        match index.expression_version < WRITER_TIME_LITERALS {
-            true => IndexExpr::of_bound(self.bound, table),
-            false => Ok(self),
-        }
-    }
-
-    pub(super) fn of_bound(computed: Expr, table: &TableDescriptor) -> Result<IndexExpr> {
-        let width = table.columns.len();
-        let slot = |column: i16| usize::try_from(column).ok()?.checked_sub(1).filter(|slot| *slot < width);
-        let compiled = compile(&computed, &|c| slot(c.column))?;
-        let bound = with_times_read(computed.clone(), &Default::default())?;
-        Ok(IndexExpr { bound, computed, compiled })
-    }
-}
 
 impl IndexCodec {
     pub(super) fn new(
@@ -391,6 +332,6 @@ fn part(
         .filter(|_| has_row_keys || !InexactKey::is_declared_inside(collated, catalog));
     let part = IndexPart { source, ty, kind, order: ColumnOrder { sort, nulls }, inexact: None };
     let Some(key) = &inexact else { return Ok(part) };
-    let keyed = part.keyed(|value| key.over(value), table)?;
+    let keyed = part.keyed(|value| key.over(value), table, catalog)?;
     Ok(IndexPart { inexact, ..keyed })
 }

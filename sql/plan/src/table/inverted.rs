@@ -30,10 +30,12 @@ pub use class::{Operator, Side};
 pub(crate) use distance::DistanceFunction;
 pub use distance::{DistanceSearch, NearestCell};
 pub use range::RangeSearch;
+pub(crate) use search::MAX_OF_ALL;
 pub use search::Search;
 
 use super::TableCodec;
-use super::index::{Entries, Entry, IndexExpr, IndexSource, source_of};
+use super::index::{Entries, Entry, IndexSource, source_of};
+use super::index_expr::IndexExpr;
 use crate::catalog::{AccessMethod, CatalogSnapshot, IndexDescriptor, TableDescriptor};
 use crate::expr::EvalContext;
 use crate::ir::ExprKind;

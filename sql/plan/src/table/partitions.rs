@@ -9,7 +9,8 @@ pub use bounds::{Bounds, KeyRange};
 pub use partition_constraint::PartitionConstraint;
 
 use super::codec::position;
-use super::index::{IndexExpr, IndexSource};
+use super::index::IndexSource;
+use super::index_expr::IndexExpr;
 use crate::catalog::{
     CatalogSnapshot, IndexColumn, RangeEdge, TableDescriptor, domain_row, function_oid_name,
 };
@@ -125,7 +126,9 @@ impl KeyPart {
             Some(text) => {
                 // A row belongs to one partition, whatever the settings of its writer are.
                 let key = IndexExpr::new(text, None, table, catalog)?.bound;
-                IndexSource::Expression(Box::new(IndexExpr::of_bound(key, table)?))
+                IndexSource::Expression(Box::new(
+                    IndexExpr::of_bound(key, table)?.with_folded_forms(catalog)?,
+                ))
             }
         };
         let ty = column.type_in(table).ok_or_else(|| SqlError::internal("a partition key without type"))?;

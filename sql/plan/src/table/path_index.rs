@@ -7,7 +7,8 @@
 //! below every key, and whose other columns are empty. A path without markers has one value in every row, which lets a scan
 //! use narrower bounds (`plan::path_scan`).
 
-use super::index::{Entries, Entry, IndexCodec, IndexExpr, IndexPart, IndexSource};
+use super::index::{Entries, Entry, IndexCodec, IndexPart, IndexSource};
+use super::index_expr::IndexExpr;
 use crate::Result;
 use crate::catalog::{CatalogSnapshot, TableDescriptor};
 use crate::functions::args::bytes;

@@ -6,7 +6,8 @@
 //! whoever removes or corrects it takes that away, and while one is left the change cannot happen.
 
 use super::codec::{TableCodec, position};
-use super::index::{Entries, Entry, IndexCodec, IndexExpr, IndexSource};
+use super::index::{Entries, Entry, IndexCodec, IndexSource};
+use super::index_expr::IndexExpr;
 use super::violation::{check_violated, contains_nulls};
 use crate::catalog::{CatalogSnapshot, IndexState, ShadowTableDescriptor, TableDescriptor};
 use crate::expr::{Compiled, EvalContext};

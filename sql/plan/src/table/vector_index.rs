@@ -1,7 +1,8 @@
 //! An `hnsw` or `ivfflat` index: which rows it has, and their vectors. It has no entries, since each node derives segments from
 //! the rows that it stores.
 
-use super::index::{IndexExpr, IndexSource, source_of};
+use super::index::{IndexSource, source_of};
+use super::index_expr::IndexExpr;
 use crate::catalog::keys::{VectorDistance, vector_distance};
 use crate::catalog::{AccessMethod, CatalogSnapshot, IndexDescriptor, TableDescriptor};
 use crate::expr::EvalContext;

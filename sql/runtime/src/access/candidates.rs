@@ -11,13 +11,13 @@
 
 use super::AscendingSearch;
 use super::postings::{Place, Postings};
-use super::read::{lookup, missing_row};
+use super::read::missing_row;
 use super::term_spans::{CommonTerms, TermSpans};
-use crate::Result;
-use crate::plan::TermSearch;
+use crate::plan::{BoundSearch, TermSearch};
 use crate::table::{Inverted, Search, TableCodec};
+use crate::{Result, txn_error};
 use smallvec::SmallVec;
-use txn::{Key, KvBlock, ReadView};
+use txn::{Key, KvBlock, Lookup, ReadView};
 
 /// Terms that a search follows side by side. Those beyond are taken to be in every row.
 const MAX_TERMS: usize = 1024;
@@ -44,6 +44,10 @@ pub(super) struct Candidates {
     beside: Option<AscendingSearch>,
     /// The spans that follow the current chunk, and the bytes of the next one.
     later: Option<(TermSpans, usize)>,
+    /// The search is exact, and `formula` has all its terms.
+    is_exact: bool,
+    /// The last `fill` has added a row whose terms are too many for the index.
+    has_unindexed_row: bool,
 }
 
 enum Formula {
@@ -85,12 +89,12 @@ impl Candidates {
         view: &ReadView,
         codec: &TableCodec,
         planned: &TermSearch,
-        search: Search,
+        BoundSearch { terms: search, is_exact }: BoundSearch,
     ) -> Result<Option<Candidates>> {
         let (index, inverted) = (planned.index, Inverted::of(codec, planned.index)?);
         // Between two blocks no scan holds the snapshot.
         let view = view.clone().pinned();
-        let mut opening = Opening { view: &view, inverted, terms: vec![], room: MAX_BYTES };
+        let mut opening = Opening { view: &view, inverted, terms: vec![], room: MAX_BYTES, is_lossy: false };
         // A row with several entries could come in several chunks.
         let has_one_entry = inverted.has_single_terms() && !codec.indexes[index].may_have_orphans;
         let (wanted, later) = if !planned.is_sorted && has_one_entry && search.is_of_spans() {
@@ -100,6 +104,8 @@ impl Candidates {
             let Some(wanted) = opening.formula(search).await? else { return Ok(None) };
             (wanted, None)
         };
+        let is_exact =
+            is_exact && !opening.is_lossy && later.is_none() && !codec.indexes[index].may_have_orphans;
         let mut terms = opening.terms;
         let formula = Formula::AtMin(1, vec![wanted, Formula::Term(terms.len())]);
         terms.push(Postings::of(inverted.rows_of_all_terms()));
@@ -113,7 +119,14 @@ impl Candidates {
             found: 0,
             beside: None,
             later,
+            is_exact,
+            has_unindexed_row: false,
         }))
+    }
+
+    /// Whether the rows of the last `fill` are known to match the text searches.
+    pub(super) fn is_exact(&self) -> bool {
+        self.is_exact && !self.has_unindexed_row
     }
 
     /// Adds the next rows to `out`, until it has so many rows or bytes; `false`: there are no more.
@@ -123,18 +136,16 @@ impl Candidates {
         (rows, bytes): (usize, usize),
         out: &mut KvBlock,
     ) -> Result<bool> {
+        self.has_unindexed_row = false;
         while out.len() < rows && out.bytes() < bytes {
             if !self.advance(codec).await? {
                 return Ok(false);
             }
             let key = Key::from(codec.key_from_suffix(&self.place));
-            let row = match &mut self.beside {
-                Some(beside) if !self.view.is_cached(&key) => beside.find(&key).await?,
-                _ => lookup(&self.view, &key).await?,
-            };
-            match row {
-                Some(row) => out.push(&key, &row),
-                None => missing_row(&codec.indexes[self.index])?,
+            self.has_unindexed_row |=
+                self.terms.last().and_then(Postings::place) == Some(Place::of(&self.place));
+            if !self.fetch(&key, out).await? {
+                missing_row(&codec.indexes[self.index])?;
             }
             self.place.push(0);
             self.found += 1;
@@ -143,6 +154,21 @@ impl Candidates {
             }
         }
         Ok(true)
+    }
+
+    /// Appends the row of a key; `false`: there is none.
+    async fn fetch(&mut self, key: &Key, out: &mut KvBlock) -> Result<bool> {
+        // A transaction that remembers its reads would note each key, and a scan as one span.
+        if (self.beside.is_none() || !self.view.remembers_reads())
+            && self.view.read_cached(key, |row| out.push(key, row)) == Lookup::Found(())
+        {
+            return Ok(true);
+        }
+        let row = match &mut self.beside {
+            Some(beside) => beside.find(key).await?,
+            None => self.view.get(key).await.map_err(txn_error)?,
+        };
+        Ok(row.inspect(|row| out.push(key, row)).is_some())
     }
 
     /// Appends the keys of the next `rows` candidates; `false`: there are no more.
@@ -207,6 +233,8 @@ struct Opening<'a> {
     terms: Vec<Postings>,
     /// Bytes that are left for listed rows.
     room: usize,
+    /// Some term is taken to be in every row.
+    is_lossy: bool,
 }
 
 impl Opening<'_> {
@@ -227,7 +255,7 @@ impl Opening<'_> {
                 for part in parts {
                     match Box::pin(self.formula(part)).await? {
                         Some(formula) => telling.push(formula),
-                        None => count -= 1,
+                        None => (count, self.is_lossy) = (count - 1, true),
                     }
                     if count == 0 {
                         self.terms.truncate(before);

@@ -139,7 +139,7 @@ impl Cursor {
         }
         let (mut through, mut candidates) = (access.through(), None);
         if let Access::Terms(search) = access {
-            let opened = Box::pin(Candidates::open(&view, codec, search, search.terms(eval)?));
+            let opened = Box::pin(Candidates::open(&view, codec, search, search.bind(eval)?));
             candidates = opened.await?.map(Box::new);
             if candidates.is_none() {
                 through = Through::Table;
@@ -377,6 +377,12 @@ impl Cursor {
         Some(((self.block.key(at), self.block.row(at)), &self.view))
     }
 
+    /// Whether an inverted index guarantees that the rows of the current block match its text searches.
+    #[inline]
+    pub fn is_exact(&self) -> bool {
+        matches!(&self.source, ReadSource::Terms(candidates) if candidates.is_exact())
+    }
+
     /// Whether it is known to have no more rows.
     pub fn is_at_end(&self) -> bool {
         self.at >= self.block.len() && !self.more && self.pending.is_none()
@@ -485,7 +491,6 @@ pub fn row_span(read: &TableRead, eval: &EvalContext<'_>) -> Result<Option<Span>
 }
 
 /// Reads as many rows as a block of the sample can have, keeps those that are sampled, and moves `rest` to the next such block.
-/// It waits for the disk: a statement that samples never runs on a network thread.
 async fn fill_by_sample(
     view: &ReadView,
     sample: &BlockSample,
@@ -493,8 +498,7 @@ async fn fill_by_sample(
     out: &mut KvBlock,
 ) -> Result<bool> {
     let mut scan = view.scan(rest.clone(), Direction::Forward);
-    scan.close_timestamp().await.map_err(txn_error)?;
-    scan.next_block_blocking(sample.block_keys.into(), BLOCK_BYTES, out).map_err(txn_error)?;
+    scan.next_block(sample.block_keys.into(), BLOCK_BYTES, out).await.map_err(txn_error)?;
     let Some(last) = out.len().checked_sub(1) else { return Ok(false) };
     rest.lo = sample.next_block(out.key(last));
     if !out.iter().all(|(key, _)| sample.contains(key)) {

@@ -279,7 +279,7 @@ impl Search<'_, '_> {
             }
             Feed::Cursor(reading) if table.system.is_empty() && self.measurements.now().is_none() => {
                 let Reading { cursor, read, values } = &mut **reading;
-                let read = read.get();
+                let read = read.get().of_block(cursor.is_exact());
                 while let Some(found) = cursor.next_if(|stored| !is_out_of_line(stored, &read.wanted)) {
                     if self.decode_if_passes((table, read), read.needed_columns(), found, row, values)? {
                         let places = row[table.at..].iter_mut().zip(&read.wanted);
@@ -347,7 +347,7 @@ impl Search<'_, '_> {
             Feed::Nearest(scan) => self.next_nearest(scan, table, row).await,
             Feed::Cursor(reading) => loop {
                 let Reading { cursor, read, values } = &mut **reading;
-                let read = read.get();
+                let read = read.get().of_block(cursor.is_exact());
                 while let Some(found) = cursor.next_in_block() {
                     let since = self.measurements.now();
                     let tuple = match is_out_of_line(found.1, &read.wanted) {
@@ -368,7 +368,7 @@ impl Search<'_, '_> {
                     return Ok(None);
                 }
                 let each = match read.access {
-                    Access::Rows(_) => 1.0,
+                    Access::Rows(_) | Access::Sample(_) => 1.0,
                     _ if read.access.is_covering() => ENTRY,
                     _ => FETCH,
                 };

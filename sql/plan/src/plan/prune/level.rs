@@ -96,7 +96,7 @@ impl Level {
                 ) => *own == range && self.columns.number(*column) == Some(*at as i16 + 1),
                 (IndexSource::Column(_), _) => false,
                 (IndexSource::Expression(stored), _) => in_child_table(expr, range, &self.columns)
-                    .is_ok_and(|own| same_over(&own, bare(&stored.bound), range)),
+                    .is_ok_and(|own| stored.forms().any(|form| same_over(&own, bare(form), range))),
             }
     }
 

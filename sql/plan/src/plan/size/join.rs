@@ -33,7 +33,8 @@ pub(in crate::plan) fn selectivity(edges: &[&Edge], sizes: &ItemSizes) -> f64 {
         };
         sizes.get(&c.range).map_or(UNKNOWN_ROWS, of).max(1.0)
     };
-    let apart: f64 = edges.iter().map(|e| 1.0 / distinct(e.left).max(distinct(e.right))).product();
+    let of_edge = |e: &&Edge| 1.0 / distinct(e.left).max(distinct(e.right));
+    let apart: f64 = edges.iter().map(of_edge).product();
     let by_key = sizes.iter().flat_map(|(range, size)| {
         let equal = |column: &i16| {
             let is = |c: ColumnRef| c.range == *range && c.column == *column;
@@ -43,7 +44,12 @@ pub(in crate::plan) fn selectivity(edges: &[&Edge], sizes: &ItemSizes) -> f64 {
             .keys
             .iter()
             .any(|key| !key.is_empty() && key.iter().all(|column| *column != COMPUTED && equal(column)));
-        whole.then(|| 1.0 / size.all.max(1.0))
+        // An equality between other items still counts, unless it repeats one with this item.
+        let with_item = || edges.iter().filter(|e| e.left.range == *range || e.right.range == *range);
+        let is_apart = |e: &&&Edge| {
+            !with_item().any(|own| [own.left, own.right].iter().any(|c| [e.left, e.right].contains(c)))
+        };
+        whole.then(|| edges.iter().filter(is_apart).map(of_edge).product::<f64>() / size.all.max(1.0))
     });
     let of_side = |(range, size): (&FromIndex, &TableSize)| {
         let own = edges.iter().flat_map(|e| [e.left, e.right]).filter(|c| c.range == *range);

@@ -2,7 +2,7 @@
 
 use super::{Contents, EQUAL, OTHER, UNEQUAL, range_of};
 use crate::Oid;
-use crate::bind::{conjuncts_of, same_over};
+use crate::bind::conjuncts_of;
 use crate::expr::compile;
 use crate::ir::{CastKind, Expr, ExprKind, rewrite};
 use crate::plan::table_read::{comparable, depends_on_rows, has_volatile};
@@ -64,7 +64,7 @@ impl Contents<'_> {
         let range = range_of(operand)
             .filter(|_| !depends_on_rows(value) && comparable(operand.ty.oid, value.ty.oid))?;
         let known = self.codec.indexes.iter().find_map(|index| {
-            let holds = |part: &IndexPart| matches!(&part.source, IndexSource::Expression(own) if same_over(operand, &own.bound, range));
+            let holds = |part: &IndexPart| matches!(&part.source, IndexSource::Expression(own) if own.is(operand, range));
             self.expression(index, index.parts.iter().position(holds)?)
         })?;
         match (operator_name(*operator), self.value_of(value)) {

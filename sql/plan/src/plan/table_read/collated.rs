@@ -15,6 +15,10 @@ impl Chooser<'_> {
     /// The collation under which a column holds the keys of a text. Texts of the same bytes have equal keys.
     pub(super) fn collation_of(&self, text: &Expr, part: &Part<'_>) -> Option<Oid> {
         let PartSource::Expression(stored) = part.source else { return None };
+        stored.forms().find_map(|form| self.collation_in(text, form))
+    }
+
+    fn collation_in(&self, text: &Expr, stored: &Expr) -> Option<Oid> {
         let (stored, collation) = stored.as_collation_key()?;
         // The key of a `char(n)` leaves out trailing blanks.
         let is_alike = is_text(text.ty.oid)

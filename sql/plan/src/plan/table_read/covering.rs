@@ -2,7 +2,6 @@
 //! conjuncts read it that hold for each entry: those that bound the scan, and those that follow from a partial index's predicate.
 
 use super::Chooser;
-use crate::bind::{conjuncts_of, is_implied};
 use crate::ir::{Expr, FromIndex};
 use crate::plan::access::{Access, TableRead};
 use crate::plan::select::wanted_columns;
@@ -51,6 +50,5 @@ impl TableRead {
 
 /// An index's predicate is written over range 0.
 fn holds_for_entries(index: &IndexCodec, conjunct: &Expr, range: FromIndex) -> bool {
-    range == FromIndex(0)
-        && index.predicate.as_ref().is_some_and(|it| is_implied(conjunct, &conjuncts_of(&it.bound), range))
+    range == FromIndex(0) && index.predicate.as_ref().is_some_and(|it| it.implies(conjunct))
 }

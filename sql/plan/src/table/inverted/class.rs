@@ -267,6 +267,11 @@ impl Class {
         })
     }
 
+    /// Whether the `search` of `Operator::Matches` holds only for the rows that match an operand.
+    pub fn matches_exactly(operand: &Datum) -> Result<bool> {
+        Ok(operand.is_null() || query::of(operand)?.is_none_or(|query| words::is_exact(&query)))
+    }
+
     /// Terms of the documents that contain one. Its keys are far more common than its scalars: they serve without those.
     fn add_contained(self, operand: &Datum, terms: &mut Terms) -> Result<()> {
         let (document, mut has_scalars) = (jsonb::decode(bytes(operand)?), false);

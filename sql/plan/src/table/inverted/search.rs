@@ -4,7 +4,7 @@ use super::term::Term;
 use super::{BoxSearch, RangeSearch};
 
 /// Parts of a conjunction that are looked up. Further ones would hardly leave fewer candidates.
-const MAX_OF_ALL: usize = 32;
+pub(crate) const MAX_OF_ALL: usize = 32;
 
 #[derive(Debug)]
 pub enum Search {

@@ -9,7 +9,7 @@
 //! | all others | the hash of their parts |
 //!
 //! The hash is FNV-1a of 64 bits, big-endian, over each part's tag byte, its length as a big-endian u32 and its bytes. Values
-//! that share a hash cost time and change no result: every candidate is checked.
+//! that share a hash cost time and change no result: the candidates of a hash are checked.
 
 use smallvec::SmallVec;
 

@@ -20,6 +20,15 @@ pub(super) fn matching(column: u8, query: &Query) -> Search {
     }
 }
 
+/// Whether `matching` holds only for the rows that match.
+pub(super) fn is_exact(query: &Query) -> bool {
+    match query {
+        Query::Word { word, weights, .. } => *weights == 0 && word.len() <= LEXEME_PREFIX_BYTES,
+        Query::And(a, b) | Query::Or(a, b) => is_exact(a) && is_exact(b),
+        Query::Not(_) | Query::Phrase(..) => false,
+    }
+}
+
 /// `LIKE` and `ILIKE`.
 pub(super) fn like(column: u8, ctype: Ctype, pattern: &str) -> Search {
     Search::all(each(column, trigram::of_pattern(pattern, ctype)))
