@@ -73,10 +73,12 @@ pub(super) fn has_long_disjunction(filter: &Expr) -> bool {
     })
 }
 
-/// Whether it calls a function of nothing but parameters and constants, such as `upper($1)`. A generic plan does so for each row.
+/// Whether it builds a text, a search or a document of nothing but parameters and constants, as `upper($1)` does. A generic plan
+/// does so for each row. Arithmetic is too cheap to be worth a plan.
 pub(super) fn has_foldable_call(filter: &Expr) -> bool {
     rewrite::any(filter, &|e| {
         matches!(e.kind, ExprKind::Call { function, .. } if function < Oid::FIRST_USER)
+            && matches!(e.ty.oid, Oid::TEXT | Oid::TSQUERY | Oid::JSONB)
             && has_parameter(e)
             && !depends_on_rows(e)
             && !e.properties(None).is_stable

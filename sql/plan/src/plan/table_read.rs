@@ -132,14 +132,14 @@ pub(super) fn choose_if(
     let needs_values =
         codec.has_documents() && !read.is_single() && filter.is_some_and(has_open_document_filter);
     if let Some(filter) = filter.filter(|_| !read.is_single()) {
-        let has_partial_index = codec.indexes.iter().any(|index| index.predicate.is_some());
         let may_narrow = needs_values
             || has_optional_predicate(filter)
             || (has_parameter(filter) && has_computed_index())
-            || (has_partial_index && has_converted_constant(filter));
+            || chooser.may_imply_once_folded();
         let has_list = read.paths().flat_map(|path| &path.filter).any(|filter| filter.listed_values(&[]) > 0);
-        let is_foldable = || read.paths().any(|path| path.filter.is_some()) && has_foldable_call(filter);
-        let may_simplify = has_long_disjunction(filter) || is_foldable();
+        let mut for_each_row = (0..conjuncts.len()).filter(|at| !consumed.contains(at));
+        let may_simplify =
+            has_long_disjunction(filter) || for_each_row.any(|at| has_foldable_call(conjuncts[at]));
         read.request = (may_narrow || has_list || may_simplify).then(|| {
             Box::new(Request {
                 range,
@@ -533,6 +533,19 @@ impl Chooser<'_> {
         self.indexes == Indexes::All
             && index.state == IndexState::Public
             && index.predicate.as_ref().is_none_or(|own| own.is_implied_by(self.conjuncts, self.range))
+    }
+
+    /// Whether a conjunct with a converted constant reads a column in the predicate of a partial index that is not usable yet.
+    fn may_imply_once_folded(&self) -> bool {
+        self.codec.indexes.iter().enumerate().any(|(at, index)| {
+            let Some(predicate) = &index.predicate else { return false };
+            let is_in_predicate = |e: &Expr| {
+                matches!(e.kind, ExprKind::Column(_))
+                    && rewrite::any(&predicate.bound, &|own| same_over(e, own, self.range))
+            };
+            let may_imply = |e: &&Expr| has_converted_constant(e) && rewrite::any(e, &is_in_predicate);
+            self.conjuncts.iter().any(may_imply) && !self.is_usable(at)
+        })
     }
 
     /// Whether an expression of the query is what a key or index column holds.

@@ -5,7 +5,7 @@ use super::collated::{InexactKey, collated_type};
 use super::covering::Included;
 use super::exclusion::{self, Exclusion};
 use super::index_expr::IndexExpr;
-use super::inverted::Inverted;
+use super::inverted::{Inverted, InvertedColumn};
 use super::path_index::PathIndex;
 use super::shadow_table::{Part, ShadowTable};
 use super::stale_index::{DECLARED_COLLATIONS, is_stale};
@@ -59,7 +59,7 @@ pub struct IndexCodec {
     pub paths: Option<PathIndex>,
     /// Rows that do not meet it have no entry.
     pub predicate: Option<IndexExpr>,
-    /// Its expressions depend on user-defined objects, so a row may not yield the entries that were stored for it. Those
+    /// Its expressions depend on user-defined objects or on settings, so a row may not yield the entries that were stored for it. Those
     /// outlive the row (`access::orphan`).
     pub may_have_orphans: bool,
     pub(super) included: Option<Arc<Included>>,
@@ -111,6 +111,9 @@ impl IndexCodec {
         let prefix = entries_prefix(table, index);
         let inverted = || Inverted::new(index, table, catalog, predicate.as_ref(), prefix.clone());
         let inverted = index.inverted.then(inverted).transpose()?;
+        let may_vary = |column: &InvertedColumn| matches!(&column.source, IndexSource::Expression(expr) if expr.may_vary(catalog));
+        let may_have_orphans =
+            index.uses_alterable_objects(catalog) || inverted.iter().flat_map(|it| &it.columns).any(may_vary);
         Ok(IndexCodec {
             oid: index.oid,
             name: index.name.clone(),
@@ -119,7 +122,7 @@ impl IndexCodec {
             constraint: index.constraint,
             deferral: index.deferral,
             exclusion,
-            may_have_orphans: index.uses_alterable_objects(catalog),
+            may_have_orphans,
             included: Included::of(index, table, catalog).filter(|_| !index.unique && paths.is_none()),
             parts,
             inverted,

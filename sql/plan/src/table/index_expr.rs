@@ -2,12 +2,12 @@
 
 use super::stale_index::WRITER_TIME_LITERALS;
 use crate::bind::body::bind_stored_calling;
-use crate::bind::{bind_stored_expr, conjuncts_of, is_implied, same_over, with_times_read};
-use crate::catalog::{CatalogSnapshot, IndexDescriptor, TableDescriptor};
+use crate::bind::{bind_stored_expr, conjuncts_of, is_implied, is_text, same_over, with_times_read};
+use crate::catalog::{CatalogSnapshot, IndexDescriptor, TableDescriptor, TextSearchKind};
 use crate::expr::{CallContext, Compiled, EvalContext, compile, fold};
 use crate::info::SessionInfo;
 use crate::ir::{CastKind, Expr, ExprKind, FromIndex, rewrite};
-use crate::types::TypeRef;
+use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result};
 
 /// An expression over the table's row (range 0), to match with a query's and to run.
@@ -49,7 +49,14 @@ impl IndexExpr {
     ) -> Result<IndexExpr> {
         let mut bound = bind_stored_calling(catalog, text, table, want)?;
         crate::ir::expand::expand_own_row(&mut bound, table, catalog)?;
-        IndexExpr::of_bound(bound, table)?.in_version_of(index, table)?.with_folded_forms(catalog)
+        let own =
+            IndexExpr::of_bound(bound, table)?.in_version_of(index, table)?.with_folded_forms(catalog)?;
+        if !rewrite::any(&own.computed, &|e| configuration_name(e).is_some()) {
+            return Ok(own);
+        }
+        // The search path of a writer must not change what a name means.
+        let resolved = rewritten(&own.computed, resolve_configuration, catalog)?;
+        Ok(IndexExpr { compiled: IndexExpr::of_bound(resolved, table)?.compiled, ..own })
     }
 
     /// An older index goes on reading time literals under the default settings, or it would miss duplicates of its rows.
@@ -69,16 +76,32 @@ impl IndexExpr {
     }
 
     pub(super) fn with_folded_forms(mut self, catalog: &CatalogSnapshot) -> Result<IndexExpr> {
-        let session = SessionInfo::neutral();
-        let eval = EvalContext { call: CallContext::new(&session, catalog), params: &[] };
-        for fold in [fold, fold_with_names] {
-            let mut form = self.bound.clone();
-            rewrite::expr(&mut form, 0, &mut |e, _| fold(e, &eval))?;
+        let rules: [Rule; 2] = [fold, |e, eval| resolve_configuration(e, eval).and_then(|()| fold(e, eval))];
+        for rule in rules {
+            let form = rewritten(&self.bound, rule, catalog)?;
             if !self.is(&form, FromIndex(0)) {
                 self.folded.push(form);
             }
         }
         Ok(self)
+    }
+
+    /// Whether a reader may compute another value than the writer did, although it names no user-defined object.
+    pub(super) fn may_vary(&self, catalog: &CatalogSnapshot) -> bool {
+        let is_shadowed = |name: &str| {
+            let name = name.trim_matches('"').to_lowercase();
+            let in_schema =
+                |(_, schema)| catalog.text_search_in(TextSearchKind::Configuration, schema, &name);
+            catalog.schemas().filter_map(in_schema).any(|oid| oid >= Oid::FIRST_USER)
+        };
+        rewrite::any(&self.bound, &|e| match &e.kind {
+            _ if let Some(name) = configuration_name(e) => is_shadowed(name),
+            ExprKind::Const(_) => false,
+            // A row may name a configuration that can be altered.
+            _ if e.ty.oid == Oid::REGCONFIG => true,
+            ExprKind::Cast { kind: CastKind::InOut, arg, .. } => !has_fixed_output(arg.ty.oid),
+            _ => false,
+        })
     }
 
     /// The ways in which a query may hold it, over range 0.
@@ -110,13 +133,46 @@ impl IndexExpr {
     }
 }
 
-/// As `fold`. A text search configuration is also looked up by its name, as the batch executor does.
-fn fold_with_names(e: &mut Expr, eval: &EvalContext<'_>) -> Result<()> {
-    if matches!(e.ty.oid, Oid::REGCONFIG | Oid::REGDICTIONARY)
-        && matches!(&e.kind, ExprKind::Cast { arg, .. } if matches!(arg.kind, ExprKind::Const(_)))
-        && let Ok(value) = compile(e, &|_| None).and_then(|compiled| compiled.eval(eval, &[]))
-    {
-        e.kind = ExprKind::Const(value);
+type Rule = fn(&mut Expr, &EvalContext<'_>) -> Result<()>;
+
+fn rewritten(expr: &Expr, rule: Rule, catalog: &CatalogSnapshot) -> Result<Expr> {
+    let (session, mut expr) = (SessionInfo::neutral(), expr.clone());
+    let eval = EvalContext { call: CallContext::new(&session, catalog), params: &[] };
+    rewrite::expr(&mut expr, 0, &mut |e, _| rule(e, &eval))?;
+    Ok(expr)
+}
+
+/// The name in `'english'::regconfig`.
+fn configuration_name(e: &Expr) -> Option<&str> {
+    let ExprKind::Cast { arg, .. } = &e.kind else { return None };
+    match &arg.kind {
+        ExprKind::Const(Datum::Text(name)) if e.ty.oid == Oid::REGCONFIG => Some(name.as_str()),
+        _ => None,
     }
-    fold(e, eval)
+}
+
+/// Looks up a text search configuration by its name, as the batch executor does when it folds a query.
+fn resolve_configuration(e: &mut Expr, eval: &EvalContext<'_>) -> Result<()> {
+    if configuration_name(e).is_some()
+        && let Ok(oid) = compile(e, &|_| None).and_then(|compiled| compiled.eval(eval, &[]))
+    {
+        e.kind = ExprKind::Const(oid);
+    }
+    Ok(())
+}
+
+/// Whether no setting changes the text of a type's values, as `extra_float_digits` and `bytea_output` do for others.
+fn has_fixed_output(ty: Oid) -> bool {
+    is_text(ty)
+        || matches!(
+            ty,
+            Oid::UNKNOWN
+                | Oid::INT2
+                | Oid::INT4
+                | Oid::INT8
+                | Oid::NUMERIC
+                | Oid::UUID
+                | Oid::JSON
+                | Oid::JSONB
+        )
 }
