@@ -92,6 +92,8 @@ CREATE UNIQUE INDEX ON paired (b);
 CREATE TABLE ranged (id int, a smallint, b int) PARTITION BY RANGE (a);
 CREATE TABLE ranged_low PARTITION OF ranged FOR VALUES FROM (0) TO (3);
 CREATE TABLE ranged_high PARTITION OF ranged FOR VALUES FROM (5) TO (20);
+-- PostgreSQL 15.18 prunes a default partition's rows above the last bound for `a IS NOT NULL AND a IN (…)`, so there are none.
+CREATE TABLE ranged_top PARTITION OF ranged FOR VALUES FROM (25) TO (MAXVALUE);
 CREATE TABLE ranged_rest PARTITION OF ranged DEFAULT;
 INSERT INTO ranged SELECT g % 90, nullif(g * 5 % 29, 7), g % 13 FROM generate_series(1, 150) g;
 CREATE INDEX ON ranged (a, id);
