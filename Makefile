@@ -418,8 +418,8 @@ bench-documents: build
 bench-import: build
 	$(BIN)/with-server -- sh -c '$(WITH) -- python3 -B bench/import_speed.py --binary $(PHANTOMDB) --postgres "host=$$PGHOST port=$$PGPORT user=$$PGUSER" $(IMPORT_ARGS)'
 
-bench-shop: build
-	$(BIN)/with-server -- sh -c '$(WITH) -- bench/with-drivers.sh bench/shop/compare.py --postgres "host=$$PGHOST port=$$PGPORT user=$$PGUSER" $(SHOP_ARGS)'
+bench-applications: build
+	$(BIN)/with-server -- sh -c '$(WITH) -- bench/with-drivers.sh bench/applications/compare.py --postgres "host=$$PGHOST port=$$PGPORT user=$$PGUSER" $(APPLICATION_ARGS)'
 
 bench-indexes: build
 	$(BIN)/with-server -- sh -c '$(WITH) -- bench/with-drivers.sh bench/indexes.py --postgres "host=$$PGHOST port=$$PGPORT user=$$PGUSER" $(INDEX_ARGS)'

@@ -1,4 +1,4 @@
-"""Compares the CPU time of a shop's statements on the PhantomDB that libpq's variables name and on PostgreSQL.
+"""Compares the CPU time of an application's statements on the PhantomDB that libpq's variables name and on PostgreSQL.
 
 Both servers must run on this Linux machine. Fails if their results differ.
 """
@@ -44,8 +44,8 @@ class Server:
         self.connection.execute("SET timezone = 'UTC'")
         self.clock = server_clock(self.connection.fileno())
 
-    def load(self, rows: int) -> None:
-        for paragraph in (HERE / "schema.sql").read_text().replace(":rows", str(rows)).split("\n\n"):
+    def load(self, schema: Path, rows: int) -> None:
+        for paragraph in schema.read_text().replace(":rows", str(rows)).split("\n\n"):
             self.connection.execute(paragraph)
 
     def run(self, statement: Statement) -> tuple[float, object]:
@@ -87,21 +87,26 @@ def report(statements: list[Statement], ours: Server, postgres: Server) -> None:
 
 
 def main() -> None:
-    statements = [Statement.parse(paragraph) for paragraph in (HERE / "statements.sql").read_text().split("\n\n")]
-    names = [statement.name for statement in statements]
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--postgres", metavar="CONNINFO", required=True)
-    parser.add_argument("--rows", type=int, default=200_000, help="the number of orders")
-    parser.add_argument("--only", nargs="+", metavar="NAME", choices=names, default=names)
+    parser.add_argument("--application", choices=["shop", "clinic", "freight"], default="shop")
+    parser.add_argument("--rows", type=int, default=200_000, help="of its main table; a multiple of 20,000")
+    parser.add_argument("--only", nargs="+", metavar="NAME", help="of statements")
     parser.add_argument("--loaded", action="store_true", help="use the tables of an earlier run")
     options = parser.parse_args()
+    directory = HERE / options.application
+    paragraphs = (directory / "statements.sql").read_text().split("\n\n")
+    statements = {statement.name: statement for statement in map(Statement.parse, paragraphs)}
+    names = options.only or list(statements)
+    if unknown := [name for name in names if name not in statements]:
+        parser.error(f"no such statement: {', '.join(unknown)}")
     ours, postgres = Server(""), Server(options.postgres)
     # The clock of a backend does not count parallel workers.
     postgres.connection.execute("SET jit = off; SET max_parallel_workers_per_gather = 0")
     if not options.loaded:
-        ours.load(options.rows)
-        postgres.load(options.rows)
-    report([statement for statement in statements if statement.name in options.only], ours, postgres)
+        ours.load(directory / "schema.sql", options.rows)
+        postgres.load(directory / "schema.sql", options.rows)
+    report([statements[name] for name in names], ours, postgres)
 
 
 if __name__ == "__main__":
