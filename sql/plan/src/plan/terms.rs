@@ -119,7 +119,7 @@ impl Predicate {
     /// The operator, if the predicate is nothing but `tsvector @@ tsquery`.
     fn text_search(&self) -> Option<&TermTest> {
         let Predicate::Operator(test) = self else { return None };
-        (matches!(test.operator, Operator::Matches) && !test.is_any).then_some(test)
+        (test.class == Class::Lexemes && !test.is_any).then_some(test)
     }
 
     fn cost(&self) -> f64 {

@@ -267,7 +267,7 @@ impl Class {
         })
     }
 
-    /// Whether the `search` of `Operator::Matches` holds only for the rows that match an operand.
+    /// Whether the `search` of `Class::Lexemes` holds only for the rows that match an operand.
     pub fn matches_exactly(operand: &Datum) -> Result<bool> {
         Ok(operand.is_null() || query::of(operand)?.is_none_or(|query| words::is_exact(&query)))
     }
