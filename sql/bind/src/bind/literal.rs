@@ -105,7 +105,11 @@ impl Binder<'_> {
         if !self.is_stored() {
             names.require_schema_of(name)?;
         }
-        if matches!(self.names, Naming::Current) || name == "-" || name.bytes().all(|b| b.is_ascii_digit()) {
+        if matches!(self.names, Naming::Current) {
+            // Left as a name, it would match an index over the built-in configuration.
+            return Ok((ty == Oid::REGCONFIG).then(|| names.shadowing_configuration(name)).flatten());
+        }
+        if name == "-" || name.bytes().all(|b| b.is_ascii_digit()) {
             return Ok(None);
         }
         let key = literal_key(ty, name);

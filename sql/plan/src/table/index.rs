@@ -111,7 +111,7 @@ impl IndexCodec {
         let prefix = entries_prefix(table, index);
         let inverted = || Inverted::new(index, table, catalog, predicate.as_ref(), prefix.clone());
         let inverted = index.inverted.then(inverted).transpose()?;
-        let may_vary = |column: &InvertedColumn| matches!(&column.source, IndexSource::Expression(expr) if expr.may_vary(catalog));
+        let may_vary = |column: &InvertedColumn| matches!(&column.source, IndexSource::Expression(expr) if expr.may_vary());
         let may_have_orphans =
             index.uses_alterable_objects(catalog) || inverted.iter().flat_map(|it| &it.columns).any(may_vary);
         Ok(IndexCodec {

@@ -3,7 +3,7 @@
 use super::stale_index::WRITER_TIME_LITERALS;
 use crate::bind::body::bind_stored_calling;
 use crate::bind::{bind_stored_expr, conjuncts_of, is_implied, is_text, same_over, with_times_read};
-use crate::catalog::{CatalogSnapshot, IndexDescriptor, TableDescriptor, TextSearchKind};
+use crate::catalog::{CatalogSnapshot, IndexDescriptor, TableDescriptor};
 use crate::expr::{CallContext, Compiled, EvalContext, compile, fold};
 use crate::info::SessionInfo;
 use crate::ir::{CastKind, Expr, ExprKind, FromIndex, rewrite};
@@ -51,7 +51,7 @@ impl IndexExpr {
         crate::ir::expand::expand_own_row(&mut bound, table, catalog)?;
         let own =
             IndexExpr::of_bound(bound, table)?.in_version_of(index, table)?.with_folded_forms(catalog)?;
-        if !rewrite::any(&own.computed, &|e| configuration_name(e).is_some()) {
+        if !rewrite::any(&own.computed, &names_configuration) {
             return Ok(own);
         }
         // The search path of a writer must not change what a name means.
@@ -87,15 +87,9 @@ impl IndexExpr {
     }
 
     /// Whether a reader may compute another value than the writer did, although it names no user-defined object.
-    pub(super) fn may_vary(&self, catalog: &CatalogSnapshot) -> bool {
-        let is_shadowed = |name: &str| {
-            let name = name.trim_matches('"').to_lowercase();
-            let in_schema =
-                |(_, schema)| catalog.text_search_in(TextSearchKind::Configuration, schema, &name);
-            catalog.schemas().filter_map(in_schema).any(|oid| oid >= Oid::FIRST_USER)
-        };
+    pub(super) fn may_vary(&self) -> bool {
         rewrite::any(&self.bound, &|e| match &e.kind {
-            _ if let Some(name) = configuration_name(e) => is_shadowed(name),
+            _ if names_configuration(e) => false,
             ExprKind::Const(_) => false,
             // A row may name a configuration that can be altered.
             _ if e.ty.oid == Oid::REGCONFIG => true,
@@ -142,18 +136,15 @@ fn rewritten(expr: &Expr, rule: Rule, catalog: &CatalogSnapshot) -> Result<Expr>
     Ok(expr)
 }
 
-/// The name in `'english'::regconfig`.
-fn configuration_name(e: &Expr) -> Option<&str> {
-    let ExprKind::Cast { arg, .. } = &e.kind else { return None };
-    match &arg.kind {
-        ExprKind::Const(Datum::Text(name)) if e.ty.oid == Oid::REGCONFIG => Some(name.as_str()),
-        _ => None,
-    }
+/// Whether it is such as `'english'::regconfig`.
+fn names_configuration(e: &Expr) -> bool {
+    e.ty.oid == Oid::REGCONFIG
+        && matches!(&e.kind, ExprKind::Cast { arg, .. } if matches!(arg.kind, ExprKind::Const(Datum::Text(_))))
 }
 
 /// Looks up a text search configuration by its name, as the batch executor does when it folds a query.
 fn resolve_configuration(e: &mut Expr, eval: &EvalContext<'_>) -> Result<()> {
-    if configuration_name(e).is_some()
+    if names_configuration(e)
         && let Ok(oid) = compile(e, &|_| None).and_then(|compiled| compiled.eval(eval, &[]))
     {
         e.kind = ExprKind::Const(oid);
