@@ -16,7 +16,7 @@ use crate::{Result, txn_error};
 use rand::RngExt;
 use rand::rngs::StdRng;
 use std::cmp::Ordering;
-use storage::engine::{Direction, Span};
+use storage::engine::{Direction, ReadMode, Span};
 use storage::row::full_length;
 use txn::{KvBlock, ReadView, Scan};
 
@@ -167,8 +167,10 @@ impl Walk<'_> {
     /// `min_estimated`: the bytes from which halves are weighed.
     async fn look(&mut self, cell: &Cell, min_estimated: u64) -> Result<Found> {
         self.cancel.check()?;
-        // Queries share the thread.
-        tokio::task::yield_now().await;
+        // Each poll wakes a thread, which costs more than a probe. So it ends only when its time for blocking reads is over.
+        if ReadMode::of_thread() == ReadMode::CacheOnly {
+            tokio::task::yield_now().await;
+        }
         let (first, beyond) = match &cell.head {
             Some(head) => head.clone(),
             None => match self.first_rows(&cell.span).await? {
@@ -237,6 +239,9 @@ impl Walk<'_> {
 
 /// What the engine says that a span takes, old versions included.
 pub(super) async fn bytes_of(view: &ReadView, span: Span) -> Result<u64> {
+    if ReadMode::of_thread() == ReadMode::Block {
+        return view.approx_bytes(&span).map_err(txn_error);
+    }
     let view = view.clone();
     blocking_task(move || view.approx_bytes(&span).map_err(txn_error)).await
 }
