@@ -16,18 +16,20 @@ export ROCKSDB_STATIC  ?= 1
 endif
 
 # There are three builds: release, ci and quick. The last two override the release profile for our own crates
-# (scripts/ci.toml, scripts/quick.toml). All three use one build directory, so they share the compiled dependencies.
+# (scripts/ci.toml, scripts/quick.toml) and the largest dependencies. All three use one build directory, so they share the others.
 # Each has its own target directory, so one build never replaces the programs of another.
 target_dir  = $(CARGO_TARGET_DIR)$(if $(filter-out release,$(1)),/$(1))
 # The ci build compiles a copy of the sources at a fixed path, so that a clean checkout reuses our own crates too.
 # $(call cargo,BUILD,SUBCOMMAND)
 cargo       = CARGO_BUILD_BUILD_DIR=$(CARGO_TARGET_DIR) CARGO_TARGET_DIR=$(call target_dir,$(1)) \
+  $(if $(filter quick,$(1)),$(TEST_RUSTC)) \
   $(if $(filter ci,$(1)),PHANTOMDB_CI_BUILD=1 scripts/at-fixed-path.sh $(CACHE)/ci-source) \
   $(CARGO) $(2) --release $(if $(filter-out release,$(1)),--config scripts/$(1).toml)
 RUN_CARGO   = $(call cargo,release,$(1)) --workspace
 # Unoptimized code needs more stack for the same nesting.
 LARGE_STACK := RUST_MIN_STACK=33554432
-TEST_ENV   := $(LARGE_STACK) RUSTC_WRAPPER=$(CURDIR)/scripts/test-rustc.sh
+TEST_RUSTC := RUSTC_WRAPPER=$(CURDIR)/scripts/test-rustc.sh
+TEST_ENV   := $(LARGE_STACK) $(TEST_RUSTC)
 
 # The build that `make test` and its parts run, and the protocol of the forced-executor and follower runs of the suites.
 TEST_BUILD := ci

@@ -1,8 +1,19 @@
 #!/bin/sh
-# Cargo's RUSTC_WRAPPER for `make test`: test-rustc.sh WORKSPACE-WRAPPER RUSTC ARGUMENT... It sets what no Cargo profile can express.
+# Cargo's RUSTC_WRAPPER for tests and the quick build: test-rustc.sh [WORKSPACE-WRAPPER] RUSTC ARGUMENT...
+# It sets what no Cargo profile can express.
 
-# Only our own crates have a workspace wrapper. Dependencies are shared with the release build, and keep its settings.
-[ "${1##*/}" = direct-calls.sh ] && [ -n "${CARGO_PKG_NAME:-}" ] || exec "$@"
+# At level 1, LLVM inlines as much as at level 2, which takes most of its time.
+inline_less() { exec "$@" -C llvm-args=-inline-threshold=25 -C llvm-args=-inlinehint-threshold=100; }
+
+[ -n "${CARGO_PKG_NAME:-}" ] || exec "$@"
+
+# Only our own crates have a workspace wrapper. A dependency that the release build shares keeps that build's settings.
+if [ "${1##*/}" != direct-calls.sh ]; then
+    case " $* " in
+        *" opt-level=1 "*) grep -qx "$CARGO_PKG_NAME.opt-level = 1" "$(dirname "$0")/dependencies.toml" && inline_less "$@" ;;
+    esac
+    exec "$@"
+fi
 
 has_unit_tests() { ! sed -n '/^\[lib\]/,/^\[/p' "$CARGO_MANIFEST_PATH" | grep -q '^test = false'; }
 
@@ -23,7 +34,6 @@ esac
 case " $* " in
     # Optimizing a test program takes far longer than running it. The libraries that it links keep their settings.
     *" --test "*) exec "$@" -C opt-level=0 -C debuginfo=0 ;;
-    # LLVM inlines as much at this level as at level 2, which takes most of its time.
-    *" opt-level=1 "*) exec "$@" -C llvm-args=-inline-threshold=25 -C llvm-args=-inlinehint-threshold=100 ;;
+    *" opt-level=1 "*) inline_less "$@" ;;
 esac
 exec "$@"
