@@ -36,8 +36,12 @@ TEST_BUILD := ci
 PROTOCOL   := extended
 # How many parts of `make test` run at a time, and how many servers share a run of the SQL suites.
 JOBS       := 2
-# The share of the SQL suites that test-placed runs. It rotates with the commit; 0/1 is all of them.
-SHARE      ?= $(shell printf %d 0x0$$(test -e .git && git rev-parse --short=7 HEAD))/12
+# Shares of the SQL suites rotate with the commit; 0/1 is all of them.
+ROTATION   := $(shell printf %d 0x0$$(test -e .git && git rev-parse --short=7 HEAD))
+# The share that test-placed runs.
+SHARE      ?= $(ROTATION)/12
+# The share of the simple-protocol, follower and distributed runs: a third within `make test`, otherwise all.
+REPEATED    = --share $(or $(REPEAT_SHARE),0/1)
 # It takes too long on a placed cluster.
 NOT_PLACED := batch/analytics.slt
 
@@ -210,15 +214,16 @@ lint-console:
 fmt-check:
 	$(CARGO) fmt --all -- --check
 
+test: export REPEAT_SHARE ?= $(ROTATION)/3
 test: setup
 	@scripts/setup.sh rsync clippy nextest lint postgres slapd clients deploy sdk console
 	@T= scripts/at-fixed-path.sh --hold $(CACHE)/ci-source scripts/test.sh $(JOBS) \
 	  "test-build lint-scripts lint-sdk lint-console test-build-cache test-operator" \
-	  $(if $(filter ci,$(TEST_BUILD)),lint-build,lint-rust) test-real-time \
-	  idle:test-simulated "$(NODE_PARTS)" "$(CLUSTER_PARTS)" test-console
+	  $(if $(filter ci,$(TEST_BUILD)),lint-build,lint-rust) \
+	  idle:test-simulated test-real-time "$(NODE_PARTS)" "$(CLUSTER_PARTS)" test-console
 
 test-full:
-	@$(MAKE) --no-print-directory test TEST_BUILD=release PROTOCOL=both DOCS_ARGS=--all-drivers
+	@$(MAKE) --no-print-directory test TEST_BUILD=release PROTOCOL=both REPEAT_SHARE=0/1 DOCS_ARGS=--all-drivers
 
 BUILD_TESTS = $(TEST_ENV) $(call cargo,$(TEST_BUILD),build) --workspace --bins --tests --examples
 test-build: setup
@@ -250,7 +255,8 @@ test-simulated:
 	$(NEXTEST) --profile idle -E '$(SIMULATED)'
 
 test-sql:
-	$(SQLLOGIC) --jobs $(JOBS) sqllogic/suites
+	$(SQLLOGIC) --jobs $(JOBS) --protocol extended sqllogic/suites
+	$(SQLLOGIC) --jobs $(JOBS) --protocol simple $(REPEATED) sqllogic/suites
 	$(SQLLOGIC) --jobs $(JOBS) --protocol $(PROTOCOL) --options "-c phantom.executor=batch" sqllogic/suites
 	for executor in auto batch; do $(SQLLOGIC) --start-args="--locale=C.UTF-8 --icu-locale=en-US" --options "-c phantom.executor=$$executor" sqllogic/locale || exit; done
 	$(WITH) -- $(BIN)/kernel-diff --recorded sqllogic/kernels/recorded.tsv --accepted sqllogic/kernels/accepted.txt
@@ -280,10 +286,10 @@ test-mixed:
 	  --pace-ms 1000 --start-args=--election-timeout=1s
 
 test-follower:
-	$(SQLLOGIC) --nodes 3 --through follower --protocol $(PROTOCOL) sqllogic/suites
+	$(SQLLOGIC) --nodes 3 --through follower --protocol $(PROTOCOL) $(REPEATED) sqllogic/suites
 
 test-distributed:
-	$(SQLLOGIC) --nodes 3 --protocol $(PROTOCOL) --options "-c phantom.distribute=always" sqllogic/suites
+	$(SQLLOGIC) --nodes 3 --protocol $(PROTOCOL) --options "-c phantom.distribute=always" $(REPEATED) sqllogic/suites
 
 test-placed:
 	$(SQLLOGIC) --nodes 4 --spread --placed --start-args="--range-size=4MiB --election-timeout=2s" \

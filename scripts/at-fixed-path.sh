@@ -32,6 +32,8 @@ options=--checksum wrappers=$(cksum scripts/direct-calls.sh scripts/test-rustc.s
 [ "$wrappers" = "$(cat "$copy.wrappers" 2>/dev/null)" ] || options=--ignore-times
 rsync --recursive --copy-links --perms "$options" --delete --delete-excluded --exclude=/.git --filter=':- .gitignore' ./ "$copy/"
 echo "$wrappers" >"$copy.wrappers"
+# The holder's commands may run concurrently.
+exec 9>&-
 cd "$copy"
-# A server that a failed test leaves behind must not inherit the locks.
-PHANTOMDB_HELD_COPY=$copy "$@" 8>&- 9>&-
+# A server that a failed test leaves behind must not inherit the lock.
+PHANTOMDB_HELD_COPY=$copy "$@" 8>&-

@@ -9,10 +9,14 @@ inline_less() { exec "$@" -C llvm-args=-inline-threshold=25 -C llvm-args=-inline
 
 # Only our own crates have a workspace wrapper. A dependency that the release build shares keeps that build's settings.
 if [ "${1##*/}" != direct-calls.sh ]; then
+    case $CARGO_PKG_NAME in arrow* | datafusion* | object_store | parquet | sqlparser) ;; *) exec "$@" ;; esac
     case " $* " in
-        *" opt-level=1 "*) grep -qx "$CARGO_PKG_NAME.opt-level = 1" "$(dirname "$0")/dependencies.toml" && inline_less "$@" ;;
+        *" opt-level=1 "*) inline_less "$@" ;;
+        *" opt-level="*) exec "$@" ;;
     esac
-    exec "$@"
+    # A crate at level 1 reuses the instances of generic functions that its dependencies have, even an unoptimized `Range::next`.
+    # Stable rustc has no option against that.
+    RUSTC_BOOTSTRAP=1 exec "$@" -Z share-generics=no
 fi
 
 has_unit_tests() { ! sed -n '/^\[lib\]/,/^\[/p' "$CARGO_MANIFEST_PATH" | grep -q '^test = false'; }
