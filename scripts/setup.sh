@@ -129,11 +129,13 @@ fi
 
 as_root=""
 [ "$(id -u)" -eq 0 ] || as_root="sudo"
-# Only unpacked: installing the package would start a service.
-if wants slapd && [ ! -x "$cache/slapd/usr/sbin/slapd" ]; then
+# Only unpacked: installing the package would start a service. slapd needs the libldap of its own version, which the system may lack.
+if wants slapd && ! ls "$cache"/slapd/usr/lib/*/libldap* >/dev/null 2>&1; then
     $as_root apt-get update -qq
+    libldap=$(apt-cache depends slapd | grep -o -m 1 'libldap[^ ]*')
+    rm -rf "$cache/slapd"
     mkdir -p "$cache/slapd"
-    (cd "$cache/slapd" && apt-get download -qq libltdl7 libwrap0 slapd && for deb in *.deb; do dpkg-deb -x "$deb" .; done)
+    (cd "$cache/slapd" && apt-get download -qq libltdl7 libwrap0 slapd "$libldap" && for deb in *.deb; do dpkg-deb -x "$deb" .; done)
 fi
 
 [ -z "$missing" ] && exit 0
