@@ -107,7 +107,7 @@ DIST       ?= $(CARGO_TARGET_DIR)/dist
 OLDER      ?=
 
 # Parts of `make test` that run concurrently, longest first. Parts with several nodes form their own group: a node that
-# is starved of CPU loses its lease. For that reason test-console, with its browser, runs alone.
+# is starved of CPU loses its lease. For that reason test-console, with its browser, runs only beside parts of idle priority.
 NODE_PARTS    := test-sql test-smoke test-diff test-clients test-replication test-vectors test-dumps test-commands test-encryption
 CLUSTER_PARTS := test-distributed test-follower test-sdk test-failover test-mixed test-sign-on test-rotation test-placed test-deploy test-docs
 
@@ -218,9 +218,10 @@ test: export REPEAT_SHARE ?= $(ROTATION)/3
 test: setup
 	@scripts/setup.sh rsync clippy nextest lint postgres slapd clients deploy sdk console
 	@T= scripts/at-fixed-path.sh --hold $(CACHE)/ci-source scripts/test.sh $(JOBS) \
-	  "test-build lint-scripts lint-sdk lint-console test-build-cache test-operator" \
+	  "test-build lint-scripts lint-console test-build-cache" \
 	  $(if $(filter ci,$(TEST_BUILD)),lint-build,lint-rust) \
-	  idle:test-simulated test-real-time "$(NODE_PARTS)" "$(CLUSTER_PARTS)" test-console
+	  idle:test-simulated test-real-time "$(NODE_PARTS)" "$(CLUSTER_PARTS)" \
+	  idle:lint-sdk idle:test-operator test-console
 
 test-full:
 	@$(MAKE) --no-print-directory test TEST_BUILD=release PROTOCOL=both REPEAT_SHARE=0/1 DOCS_ARGS=--all-drivers
