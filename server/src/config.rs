@@ -129,7 +129,7 @@ pub struct Options {
     /// How many of these connections are reserved for superusers [default: 3]
     #[arg(long, env = "PHANTOMDB_SUPERUSER_RESERVED_CONNECTIONS", value_name = "N")]
     pub superuser_reserved_connections: Option<usize>,
-    /// Locale of the databases of a new cluster, and so the default of CREATE DATABASE: C, C.UTF-8 or a name like en_US.UTF-8 [default: C]
+    /// Locale of the databases of a new cluster, and so the default of CREATE DATABASE: C, C.UTF-8 or a name like en_US.UTF-8 [default: C.UTF-8]
     #[arg(long, env = "PHANTOMDB_LOCALE", value_name = "NAME")]
     pub locale: Option<String>,
     /// Makes ICU the locale provider of those databases, with this locale, such as en-US

@@ -128,6 +128,31 @@ async fn a_table_that_is_copied_in_bulk_keeps_all_rows_and_index_entries() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_new_cluster_knows_all_letters_and_keeps_the_order_of_bytes() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = start(options(dir.path())).await;
+    let client = connect(&server).await;
+    assert_eq!(one(&client, "select string_agg(distinct datctype, ' ') from pg_database").await, "C.UTF-8");
+    let schema = "create table login (name text) partition by range (name);
+        create table early partition of login for values from ('A') to ('a');
+        create table late partition of login default;
+        create unique index on late (lower(name)); create index by_name on late (name);
+        insert into login select 'n' || n from generate_series(1, 300) n;
+        insert into login values ('Zoë'), ('Émile'), ('émile') on conflict do nothing";
+    crate::indexes::run(&client, schema).await;
+    let prefix = "select name from late where name like 'Ém%'";
+    assert_eq!(crate::indexes::read_through(&client, "by_name", prefix).await, ("Émile".into(), 1));
+    for executor in ["row", "batch"] {
+        crate::indexes::run(&client, &format!("set phantom.executor = {executor}")).await;
+        let letters = r"select string_agg(upper(name), ' ' order by name) from login
+            where name ~ '^[[:alpha:]]+$' and (name ilike 'éM%' or name ~* 'OË')";
+        assert_eq!(one(&client, letters).await, "ZOË ÉMILE", "{executor}");
+    }
+    drop(client);
+    server.shutdown().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_database_keeps_the_locale_that_it_was_created_with() {
     let dir = tempfile::tempdir().unwrap();
     let with_locale =

@@ -134,7 +134,7 @@ async fn a_directory_with_a_feature_of_a_later_build_is_rejected() {
     client.batch_execute("create table t (a int); alter table t enable row level security").await.unwrap();
     assert_eq!(
         (file("STORE"), file("FEATURES")),
-        ("phantomdb-store 2\n".into(), format!("row-security {version}\n"))
+        ("phantomdb-store 2\n".into(), format!("locales {version}\nrow-security {version}\n"))
     );
     drop(client);
     server.shutdown().await.unwrap();

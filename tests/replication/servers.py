@@ -124,7 +124,7 @@ class Postgres(Server):
         if os.geteuid() == 0:
             self.user = "nobody"
             shutil.chown(self.directory, self.user)
-        initdb = [programs / "initdb", "-D", self.data, "-U", "postgres", "--auth=trust", "--locale=C", "-E", "UTF8", "--no-sync"]
+        initdb = [programs / "initdb", "-D", self.data, "-U", "postgres", "--auth=trust", "--locale=C.UTF-8", "--no-sync"]
         subprocess.run(initdb, cwd=self.directory, env=ENVIRONMENT, user=self.user, check=True, stdout=subprocess.DEVNULL)
         (self.data / "pg_hba.conf").write_text("host all postgres 127.0.0.1/32 trust\nhost all all 127.0.0.1/32 scram-sha-256\n")
         defaults = ["wal_level=logical", "max_prepared_transactions=10", "max_replication_slots=40", "max_wal_senders=40"]

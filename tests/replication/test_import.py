@@ -69,7 +69,7 @@ class Import(MigrationCase):
         for options in (["--check"], []):
             printed = self.migrate(*options, code=1)
             self.assert_says(printed, "problem: public.keyless has no key", "problem: public.late has no key", "pageinspect")
-            self.assert_says(printed, "warning: public.cache is unlogged", "warning: large objects", "LC_COLLATE 'C'")
+            self.assert_says(printed, "warning: public.cache is unlogged", "warning: large objects", "LC_COLLATE 'C.UTF-8'")
         self.assertIsNone(self.target.value("SELECT to_regclass('keyless')"))
         self.assert_detached()
 

@@ -12,7 +12,7 @@ if [ "$(id -u)" = 0 ]; then
     chown postgres source
     as_owner=(setpriv --reuid postgres --regid postgres --clear-groups)
 fi
-"${as_owner[@]}" initdb -D source -U postgres --auth=trust --locale=C --encoding=UTF8 --no-sync
+"${as_owner[@]}" initdb -D source -U postgres --auth=trust --locale=C.UTF-8 --encoding=UTF8 --no-sync
 "${as_owner[@]}" postgres -D source -h 127.0.0.1 -p 5433 -k '' -F --wal_level=logical > source.log 2>&1 &
 # A killed PostgreSQL would leave its shared memory behind.
 source_pid=$!

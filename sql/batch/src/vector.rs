@@ -113,9 +113,11 @@ impl Vector {
             && arrow_type(returns) == arrow_type(self.row.ret)
     }
 
-    /// Whether this collation of an argument changes the result. The vectorized implementations know only collation C.
+    /// Whether this collation of an argument changes the result. Vectorized patterns know only the letters of the database.
     pub(super) fn depends_on(&self, collation: Oid, catalog: &CatalogSnapshot) -> bool {
-        catalog.ctype_collation(collation).is_some() && sql_functions::regexp::takes_pattern(self.row)
+        let own = catalog.locale().collation().ctype;
+        catalog.collation(collation).is_some_and(|it| it.ctype != own)
+            && sql_functions::regexp::takes_pattern(self.row)
     }
 
     /// The function in a plan of DataFusion.
@@ -139,7 +141,8 @@ impl VectorCall {
             return Ok(new_null_array(&arrow_type(self.vector.row.ret), rows));
         }
         let zone = &self.env.eval(&[]).call.fmt.time_zone;
-        match (self.vector.run)(&Input::new(args, rows, zone, &self.env.cancel)) {
+        let letters = self.env.catalog.locale().collation().ctype;
+        match (self.vector.run)(&Input::new(args, rows, (zone, letters), &self.env.cancel)) {
             Some(array) => Ok(array),
             None => self.rows(args, rows),
         }

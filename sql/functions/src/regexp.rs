@@ -232,7 +232,7 @@ fn like(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
 
 pub(super) fn replace_with_options(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let letters = args.get(3).map(text).transpose()?.unwrap_or("");
-    Replacer::over(alphabet(cx)?, text(&args[1])?, text(&args[2])?, letters)?.replaced(text(&args[0])?, 0)
+    Replacer::new(alphabet(cx)?, text(&args[1])?, text(&args[2])?, letters)?.replaced(text(&args[0])?, 0)
 }
 
 /// `regexp_replace(text, pattern, replacement, start [, n [, flags]])`; n = 0 replaces every match.
@@ -256,12 +256,13 @@ pub struct Replacer<'a> {
 }
 
 impl<'a> Replacer<'a> {
-    /// For collation C. Fails on a malformed pattern and on a letter that is not an option.
-    pub fn new(pattern: &str, replacement: &'a str, letters: &str) -> Result<Replacer<'a>> {
-        Replacer::over(Alphabet::Ascii, pattern, replacement, letters)
-    }
-
-    fn over(alphabet: Alphabet, pattern: &str, replacement: &'a str, letters: &str) -> Result<Replacer<'a>> {
+    /// Fails on a malformed pattern and on a letter that is not an option.
+    pub fn new(
+        alphabet: Alphabet,
+        pattern: &str,
+        replacement: &'a str,
+        letters: &str,
+    ) -> Result<Replacer<'a>> {
         if letters.starts_with(|c: char| c.is_ascii_digit()) {
             return Err(invalid(format!("invalid regular expression option: \"{}\"", &letters[..1])).with_hint(
                 "If you meant to use regexp_replace() with a start parameter, cast the fourth argument to integer explicitly.",

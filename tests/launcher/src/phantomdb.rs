@@ -67,6 +67,8 @@ impl Phantomdb {
         if self.access == Access::Trust {
             command.arg("--insecure");
         }
+        // Results and speeds are compared with those of `Postgres`, which has this locale. `--locale` takes precedence.
+        command.env("PHANTOMDB_LOCALE", "C");
         command.args(&self.arguments).envs(self.environment.iter().map(|(name, value)| (name, value)));
         let (out, err) = self.output()?;
         command.stdin(Stdio::null()).stdout(out).stderr(err);

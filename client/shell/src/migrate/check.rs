@@ -123,7 +123,9 @@ fn differences(source: &mut Server, target: &mut Server) -> Result<Vec<String>> 
     let (theirs, ours) = (source.value(LOCALE)?, target.value(LOCALE)?);
     let normalized = |locale: &str| locale.to_lowercase().replace("utf-8", "utf8");
     if normalized(&theirs) != normalized(&ours) {
-        warnings.push(format!("text sorts differently unless you create the database with {theirs}"));
+        warnings.push(format!(
+            "the order or the case of text differs unless you create the database with {theirs}"
+        ));
     }
     for locale in source.column(LIBC_LOCALES)? {
         warnings.push(format!("the order of locale {locale} is close to the C library's, but not equal"));

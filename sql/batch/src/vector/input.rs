@@ -9,9 +9,11 @@ use datafusion::arrow::array::{
 };
 use datafusion::arrow::buffer::{BooleanBuffer, NullBuffer};
 use datafusion::arrow::datatypes::{
-    ArrowNativeType, DataType, Float32Type, Float64Type, Int16Type, Int32Type, Int64Type,
+    ArrowNativeType, DataType, Float32Type, Float64Type, Int16Type, Int32Type, Int64Type, UInt32Type,
 };
 use jiff::tz::TimeZone;
+use sql_types::Oid;
+use sql_types::types::locale::{Ctype, Locale};
 use std::borrow::Cow;
 use std::sync::Arc;
 
@@ -66,6 +68,8 @@ pub(super) struct Input<'a> {
     pub(super) nulls: Option<NullBuffer>,
     /// The session's.
     pub(super) zone: &'a TimeZone,
+    /// The database's locale for letters and their cases.
+    pub(super) letters: Locale<'a>,
     pub(super) cancel: &'a CancelToken,
 }
 
@@ -73,12 +77,12 @@ impl<'a> Input<'a> {
     pub(super) fn new(
         args: &'a [Arg],
         rows: usize,
-        zone: &'a TimeZone,
+        (zone, letters): (&'a TimeZone, Locale<'a>),
         cancel: &'a CancelToken,
     ) -> Input<'a> {
         let columns = args.iter().filter(|arg| !arg.constant);
         let nulls = columns.fold(None, |all, arg| NullBuffer::union(all.as_ref(), arg.array.nulls()));
-        Input { args, rows, nulls, zone, cancel }
+        Input { args, rows, nulls, zone, letters, cancel }
     }
 
     pub(super) fn is_null(&self, row: usize) -> bool {
@@ -112,6 +116,12 @@ impl<'a> Input<'a> {
 
     pub(super) fn constant_integer(&self, at: usize) -> Option<i32> {
         Some(self.constant(at)?.as_primitive_opt::<Int32Type>()?.value(0))
+    }
+
+    /// The cases of the collation that an argument names, if it is the database's and maps single characters.
+    pub(super) fn constant_ctype(&self, at: usize) -> Option<Ctype> {
+        let collation = Oid(self.constant(at)?.as_primitive_opt::<UInt32Type>()?.value(0));
+        self.letters.simple_ctype().filter(|_| collation == Oid::DEFAULT_COLLATION)
     }
 
     /// The numbers of a result.

@@ -2,11 +2,13 @@
 
 use super::Line;
 use super::input::Input;
+use super::text::set_lowercase;
 use datafusion::arrow::array::ArrayRef;
 use memchr::memmem::Finder;
 use sql_functions::pattern::like;
 use sql_functions::regexp::Replacer;
-use sql_types::regex::{Flags, Regex};
+use sql_types::regex::{Alphabet, Flags, Regex};
+use std::sync::Arc;
 
 pub(super) const SAFE: &[Line] = &[
     ("textlike", |input| is_like(input, true)),
@@ -36,12 +38,12 @@ fn is_like(input: &Input<'_>, wanted: bool) -> Option<ArrayRef> {
 }
 
 fn is_like_in_any_case(input: &Input<'_>, wanted: bool) -> Option<ArrayRef> {
-    let (texts, pattern) = (input.texts(0)?, input.constant_text(1)?.to_ascii_lowercase());
+    let ctype = input.letters.simple_ctype()?;
+    let (texts, pattern) = (input.texts(0)?, ctype.lowercase(input.constant_text(1)?));
     let (literals, mut lower) = (Literals::new(&pattern), String::new());
     input.tested(|row| {
         lower.clear();
-        lower.push_str(texts.value(row));
-        lower.make_ascii_lowercase();
+        set_lowercase(ctype, texts.value(row), &mut lower);
         let found = match &literals {
             Some(literals) => literals.match_whole(lower.as_bytes()),
             None => like(&lower, &pattern).ok()?,
@@ -89,8 +91,12 @@ fn any_case() -> Flags {
     Flags { ignore_case: true, ..Flags::default() }
 }
 
+fn compiled(input: &Input<'_>, flags: Flags) -> Option<Arc<Regex>> {
+    Regex::compile(input.constant_text(1)?, Flags { alphabet: Alphabet::of(input.letters), ..flags }).ok()
+}
+
 fn matches(input: &Input<'_>, flags: Flags, wanted: bool) -> Option<ArrayRef> {
-    let (texts, regex) = (input.texts(0)?, Regex::compile(input.constant_text(1)?, flags).ok()?);
+    let (texts, regex) = (input.texts(0)?, compiled(input, flags)?);
     input.tested(|row| {
         input.cancel.check().ok()?;
         Some(regex.is_match(texts.value(row)).ok()? == wanted)
@@ -99,7 +105,7 @@ fn matches(input: &Input<'_>, flags: Flags, wanted: bool) -> Option<ArrayRef> {
 
 /// The first group, or the whole match without one.
 fn matched_part(input: &Input<'_>) -> Option<ArrayRef> {
-    let (texts, regex) = (input.texts(0)?, Regex::compile(input.constant_text(1)?, Flags::default()).ok()?);
+    let (texts, regex) = (input.texts(0)?, compiled(input, Flags::default())?);
     let mut groups = vec![];
     input.built(|row, builder| {
         input.cancel.check().ok()?;
@@ -112,7 +118,9 @@ fn matched_part(input: &Input<'_>) -> Option<ArrayRef> {
 }
 
 fn replace(input: &Input<'_>, options: &str) -> Option<ArrayRef> {
-    let mut replacer = Replacer::new(input.constant_text(1)?, input.constant_text(2)?, options).ok()?;
+    let mut replacer =
+        Replacer::new(Alphabet::of(input.letters), input.constant_text(1)?, input.constant_text(2)?, options)
+            .ok()?;
     input.rewritten(|text, out| {
         input.cancel.check().ok()?;
         replacer.write(text, 0, out).ok()

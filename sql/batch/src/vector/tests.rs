@@ -49,11 +49,11 @@ fn timestamp() -> impl Strategy<Value = Datum> {
 }
 
 fn text() -> impl Strategy<Value = Datum> {
-    "[abAß%_ ]{0,15}".prop_map(|text| Datum::text(text.as_str()))
+    "[abAßéÉ%_ ]{0,15}".prop_map(|text| Datum::text(text.as_str()))
 }
 
 fn pattern() -> impl Strategy<Value = Datum> {
-    "[abß%]{0,5}([_\\\\][ab%])?".prop_map(|text| Datum::text(text.as_str()))
+    "[abßé%]{0,5}([_\\\\][ab%])?".prop_map(|text| Datum::text(text.as_str()))
 }
 
 fn word(of: &'static [&'static str]) -> impl Strategy<Value = Datum> {
@@ -88,7 +88,7 @@ fn integer(min: i64, max: i64) -> impl Strategy<Value = i64> {
 fn value(function: &ProcRow, at: usize) -> BoxedStrategy<Datum> {
     const UNITS: &[&str] =
         &["epoch", "julian", "century", "year", "week", "dow", "day", "hour", "second", "timezone", "never"];
-    const EXPRESSIONS: &[&str] = &["a", "^(a*)b", "(b|ß)+", "A?", "([^a]+).*$", "("];
+    const EXPRESSIONS: &[&str] = &["a", "^(a*)b", "(b|ß)+", "A?", "é", "\\w+", "([^a]+).*$", "("];
     let ty = function.args[at];
     let has_unit = matches!(function.name, "extract" | "date_part" | "date_trunc");
     let some = match ty {
@@ -101,6 +101,9 @@ fn value(function: &ProcRow, at: usize) -> BoxedStrategy<Datum> {
         Oid::INT2 => integer(i16::MIN.into(), i16::MAX.into()).prop_map(|v| Datum::Int2(v as i16)).boxed(),
         Oid::INT4 => integer(i32::MIN.into(), i32::MAX.into()).prop_map(|v| Datum::Int4(v as i32)).boxed(),
         Oid::INT8 => integer(i64::MIN, i64::MAX).prop_map(Datum::Int8).boxed(),
+        Oid::REGCOLLATION => proptest::sample::select(&[Oid::DEFAULT_COLLATION, Oid::C_COLLATION][..])
+            .prop_map(Datum::Oid)
+            .boxed(),
         Oid::JSONB => document().boxed(),
         Oid::VECTOR | Oid::HALFVEC => stored_vector().boxed(),
         _ if has_unit => word(UNITS).boxed(),
@@ -124,6 +127,13 @@ fn show(value: crate::Result<Datum>) -> String {
     value.map_or_else(|e| e.code().code().to_owned(), |v| format!("{v:?}"))
 }
 
+fn catalog_with(locale: &str) -> CatalogSnapshot {
+    use crate::catalog::{DatabaseDescriptor, DatabaseLocale, Descriptor};
+    let locale = DatabaseLocale { collate: locale.into(), ctype: locale.into(), icu: None, builtin: None };
+    let database = DatabaseDescriptor { oid: DatabaseDescriptor::TEMPLATE1, locale, ..Default::default() };
+    CatalogSnapshot::of(database.oid, [Descriptor::Database(database)])
+}
+
 fn functions() -> Vec<&'static ProcRow> {
     Registry::get().procs().iter().filter(|row| find(row.oid).is_some()).collect()
 }
@@ -145,6 +155,7 @@ proptest! {
             (Just(row.oid), prop::collection::vec(args, 1..6))
         }),
         varies in 0usize..3,
+        locale in proptest::sample::select(&["C", "C.UTF-8"][..]),
     ) {
         let (row, vector) = (Registry::get().proc(function).unwrap(), find(function).unwrap());
         // One argument is a column, or all are.
@@ -153,7 +164,7 @@ proptest! {
         for at in (0..first.len()).filter(|at| constant(*at)) {
             rows.iter_mut().for_each(|r| r[at] = first[at].clone());
         }
-        let (session, catalog) = (SessionInfo::neutral(), CatalogSnapshot::default());
+        let (session, catalog) = (SessionInfo::neutral(), catalog_with(locale));
         let call = CallContext::new(&session, &catalog);
         let cx = call.kernel(&row.args, row.ret);
         let kernel = sql_functions::scalar(function).unwrap();
@@ -165,8 +176,8 @@ proptest! {
             let values: Vec<Datum> = rows.iter().map(|r| r[at].clone()).collect();
             column(if constant(at) { &values[..1] } else { &values }, *ty, constant(at))
         }).collect();
-        let cancel = CancelToken::default();
-        if let Some(array) = (vector.run)(&Input::new(&args, rows.len(), &call.fmt.time_zone, &cancel)) {
+        let (cancel, letters) = (CancelToken::default(), catalog.locale().collation().ctype);
+        if let Some(array) = (vector.run)(&Input::new(&args, rows.len(), (&call.fmt.time_zone, letters), &cancel)) {
             let reader = ColumnReader::new(&array, row.ret).unwrap();
             let found: Vec<String> = (0..rows.len()).map(|at| show(reader.get(at))).collect();
             prop_assert_eq!(found, expected, "{}", row.src);

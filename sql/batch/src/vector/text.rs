@@ -1,10 +1,11 @@
-//! Functions of a column of texts and of constants. Case follows collation C: ASCII only.
+//! Functions of a column of texts and of constants.
 
 use super::Line;
 use super::input::Input;
 use datafusion::arrow::array::{ArrayRef, AsArray};
 use memchr::memmem::Finder;
 use sql_functions::text::substring;
+use sql_types::types::locale::Ctype;
 
 pub(super) const SAFE: &[Line] = &[
     ("textlen", |input| measured(input, characters)),
@@ -12,8 +13,10 @@ pub(super) const SAFE: &[Line] = &[
     ("textoctetlen", |input| measured(input, str::len)),
     ("textpos", position),
     ("text_starts_with", starts_with),
-    ("lower", |input| in_case(input, str::make_ascii_lowercase)),
-    ("upper", |input| in_case(input, str::make_ascii_uppercase)),
+    ("lower", |input| lower(input, Ctype::Ascii)),
+    ("collated_lower", |input| lower(input, input.constant_ctype(1)?)),
+    ("upper", |input| upper(input, Ctype::Ascii)),
+    ("collated_upper", |input| upper(input, input.constant_ctype(1)?)),
     ("btrim1", |input| input.parts(|text| Some(text.trim_matches(' ')))),
     ("ltrim1", |input| input.parts(|text| Some(text.trim_start_matches(' ')))),
     ("rtrim1", |input| input.parts(|text| Some(text.trim_end_matches(' ')))),
@@ -48,10 +51,31 @@ fn starts_with(input: &Input<'_>) -> Option<ArrayRef> {
     Some(input.booleans(|row| texts.value(row).starts_with(start)))
 }
 
-fn in_case(input: &Input<'_>, change: impl Fn(&mut str)) -> Option<ArrayRef> {
+fn lower(input: &Input<'_>, ctype: Ctype) -> Option<ArrayRef> {
     input.rewritten(|text, out| {
+        set_lowercase(ctype, text, out);
+        Some(())
+    })
+}
+
+/// Fills an empty buffer.
+pub(super) fn set_lowercase(ctype: Ctype, text: &str, out: &mut String) {
+    if ctype.is_ascii_for(text) {
         out.push_str(text);
-        change(out.as_mut_str());
+        out.make_ascii_lowercase();
+    } else {
+        out.extend(text.chars().map(|c| ctype.lower(c)));
+    }
+}
+
+fn upper(input: &Input<'_>, ctype: Ctype) -> Option<ArrayRef> {
+    input.rewritten(|text, out| {
+        if ctype.is_ascii_for(text) {
+            out.push_str(text);
+            out.make_ascii_uppercase();
+        } else {
+            out.extend(text.chars().map(|c| ctype.upper(c)));
+        }
         Some(())
     })
 }

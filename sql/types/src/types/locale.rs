@@ -52,6 +52,11 @@ impl<'a> Locale<'a> {
         matches!(self, Locale::C | Locale::CUtf8 | Locale::UnicodeFast)
     }
 
+    /// Its `ctype`, unless it changes the case of whole texts, as ICU does.
+    pub fn simple_ctype(self) -> Option<Ctype> {
+        (!matches!(self, Locale::Icu(_) | Locale::UnicodeFast)).then(|| self.ctype())
+    }
+
     pub fn ctype(self) -> Ctype {
         match self {
             Locale::C => Ctype::Ascii,
@@ -141,14 +146,23 @@ impl Ctype {
         }
     }
 
+    /// Whether the cases of a text are those of ASCII.
+    #[inline]
+    pub fn is_ascii_for(self, text: &str) -> bool {
+        self == Ctype::Ascii || self == Ctype::Unicode && text.is_ascii()
+    }
+
     pub fn lowercase(self, text: &str) -> String {
-        if self == Ctype::Ascii || self == Ctype::Unicode && text.is_ascii() {
+        if self.is_ascii_for(text) {
             return text.to_ascii_lowercase();
         }
         text.chars().map(|c| self.lower(c)).collect()
     }
 
     pub fn uppercase(self, text: &str) -> String {
+        if self.is_ascii_for(text) {
+            return text.to_ascii_uppercase();
+        }
         text.chars().map(|c| self.upper(c)).collect()
     }
 

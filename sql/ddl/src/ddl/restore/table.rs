@@ -68,7 +68,10 @@ pub(super) async fn restore(
         }
         texts::require_meaning((then, table), (&here, &restored), cx.info)?;
     }
-    let may_differ = |old: &TableDescriptor| has_user_types(old) || then.indexes_of(old.oid).any(is_computed);
+    // The entries of trigram and `citext` indexes follow the locale of the database.
+    let has_moved = then.locale() != here.locale();
+    let may_differ =
+        |old: &TableDescriptor| has_moved || has_user_types(old) || then.indexes_of(old.oid).any(is_computed);
     Translation { source, here: &here, oids: &oids }.fill(&tables, may_differ, cx).await?;
     for table in &tables {
         // A partition's part of a key comes with the key.
