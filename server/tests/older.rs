@@ -9,6 +9,7 @@ pub(crate) mod partitions;
 mod ranges;
 mod sagas;
 mod stale_indexes;
+mod virtual_columns;
 
 use crate::support::{connect, options};
 use server::cli::Restore;

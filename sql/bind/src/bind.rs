@@ -5,6 +5,7 @@
 //! - `names`: names of objects under a search path, in and out of the `reg…` types.
 //! - `expr` and `special`: expressions; `membership`, `row`, `subquery`: those of several values.
 //! - `call`: functions, `user_call`, `inline`, `body`: user-defined ones; `volatility`: which are immutable; `procedure`: CALL; `aggregate` and `window`: calls over many rows.
+//! - `virtuals`: the expressions of virtual columns.
 //! - `cast_call`: casts that are written as calls.
 //! - `mention`: the positions of literals and of names in stored expressions; `bindings`: what those names are bound to.
 //! - `support`: support functions of user-defined aggregates and range types.
@@ -72,6 +73,7 @@ mod updatable;
 mod user_call;
 mod versions;
 mod view_update;
+pub mod virtuals;
 mod volatility;
 mod walk;
 mod window;

@@ -178,7 +178,7 @@ fn ended_early(error: JoinError) -> SqlError {
 fn columns_of(codec: &TableCodec, sample: &mut Sample, option: &str) -> BTreeMap<i16, ColumnStatistics> {
     let (rows, sampled) = (sample.rows, sample.sampled());
     let mut columns = BTreeMap::new();
-    for column in codec.table.live_columns().filter(|_| !sampled.is_empty()) {
+    for column in codec.table.live_columns().filter(|it| !sampled.is_empty() && !it.is_computed_on_read) {
         let at = column.number as usize - 1;
         let mut statistics = column_statistics(codec.column_type(at), at, sampled, rows);
         let configured = column.options.iter().find(|(name, _)| name == option);

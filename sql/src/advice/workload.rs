@@ -74,8 +74,10 @@ fn bound(statement: &Statement, search_path: &[Oid], cx: &ExecContext<'_>) -> Re
         return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
     }
     let (catalog, params) = (cx.txn.catalog().snapshot(), &mut ParamTypes::declared(&[]));
-    let bound = bind::bind(&mut BindContext { catalog, search_path, session: cx.info, params }, statement)?;
+    let mut bound =
+        bind::bind(&mut BindContext { catalog, search_path, session: cx.info, params }, statement)?;
     need::check(catalog, cx.info.role, &bound)?;
+    bind::virtuals::expand(&mut bound, catalog)?;
     Ok(bound)
 }
 

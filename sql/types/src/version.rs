@@ -47,8 +47,6 @@ pub struct Behavior {
     pub csv_has_end_marker: bool,
     /// The cast of a JSON null to a number or a boolean is null.
     pub casts_json_null: bool,
-    /// A virtual column has no index, foreign key, user-defined type or user-defined function.
-    pub restricts_virtual_columns: bool,
     /// The action RESTRICT of a foreign key fails with 23001 and a message of its own.
     pub has_restrict_violation: bool,
     /// A partitioned table can have exclusion constraints and NOT VALID foreign keys, and can drop a constraint under ONLY.
@@ -84,7 +82,6 @@ const V15: Behavior = Behavior {
     copies_materialized_views: false,
     csv_has_end_marker: true,
     casts_json_null: false,
-    restricts_virtual_columns: false,
     has_restrict_violation: false,
     has_all_partitioned_constraints: false,
     partitions_share_identity: false,
@@ -125,7 +122,6 @@ const V18: Behavior = Behavior {
     copies_materialized_views: true,
     csv_has_end_marker: false,
     casts_json_null: true,
-    restricts_virtual_columns: true,
     has_restrict_violation: true,
     has_all_partitioned_constraints: true,
     partitions_share_identity: true,

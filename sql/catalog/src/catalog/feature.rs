@@ -169,6 +169,11 @@ pub const FEATURES: &[Feature] = &[
         name: "builtin-triggers",
         is_in: |object, _| object.triggers().iter().any(|trigger| trigger.function < Oid::FIRST_USER),
     },
+    Feature {
+        // Their nulls would be taken for their values.
+        name: "virtual-columns",
+        is_in: |object, _| table_of(object).is_some_and(|table| table.computed_columns().next().is_some()),
+    },
     Feature { name: "locales", is_in: |object, catalog| catalog.uses_locales(object) },
     Feature {
         // Any number of clients could connect.

@@ -51,7 +51,7 @@ pub fn expand_own_row(expr: &mut Expr, table: &TableDescriptor, catalog: &Catalo
 }
 
 /// The ranges for which an outer join may have no row.
-fn may_be_absent(item: &FromItem, absent: bool, out: &mut Vec<FromIndex>) {
+pub fn may_be_absent(item: &FromItem, absent: bool, out: &mut Vec<FromIndex>) {
     match item {
         FromItem::Range(range) if absent => out.push(*range),
         FromItem::Range(_) => {}
@@ -60,6 +60,13 @@ fn may_be_absent(item: &FromItem, absent: bool, out: &mut Vec<FromIndex>) {
             may_be_absent(right, absent || matches!(kind, JoinKind::Left | JoinKind::Full), out);
         }
     }
+}
+
+/// A value over the row of a table that `at` refers to, or null where an outer join has no such row.
+pub fn unless_absent(value: Expr, at: ColumnRef) -> Expr {
+    let arg =
+        Box::new(Expr::new(ExprKind::Column(ColumnRef { column: TABLE_OID, ..at }), TypeRef::of(Oid::OID)));
+    value.only_if(&Expr::new(ExprKind::IsNull { arg, negated: true }, TypeRef::of(Oid::BOOL)))
 }
 
 /// The columns as a row; NULL where there is none, which is not a row of nulls.

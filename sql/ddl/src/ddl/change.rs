@@ -29,6 +29,13 @@ pub(super) async fn create(cx: &mut ExecContext<'_>, mut descriptor: Descriptor)
 /// As `create`, with the privileges that it has.
 pub(super) async fn add(cx: &mut ExecContext<'_>, descriptor: Descriptor) -> Result<()> {
     super::foreign_data::check(&descriptor, cx.txn.catalog().snapshot())?;
+    match &descriptor {
+        Descriptor::Table(table) => super::column::virtuals::check(cx, table)?,
+        Descriptor::Index(index) if let Some(table) = cx.txn.catalog().snapshot().table(index.table) => {
+            super::column::virtuals::reject_index(cx, table, index)?;
+        }
+        _ => {}
+    }
     let name = Key::from(name_key(&descriptor)?);
     let key = Key::from(descriptor_key(descriptor.database(), descriptor.oid()));
     lock(cx, &name, LockMode::Update).await?;
@@ -53,6 +60,7 @@ pub(super) async fn add(cx: &mut ExecContext<'_>, descriptor: Descriptor) -> Res
 pub(super) async fn replace(cx: &mut ExecContext<'_>, mut descriptor: Descriptor) -> Result<()> {
     if let Descriptor::Table(table) = &mut descriptor {
         super::column::not_null::keep_names(cx, table);
+        super::column::virtuals::check(cx, table)?;
     }
     let old = cx.txn.catalog().snapshot().get(descriptor.oid());
     if let Some(renamed) = old.and_then(|old| Renamed::between(old, &descriptor)) {

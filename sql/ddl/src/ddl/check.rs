@@ -14,7 +14,6 @@ use crate::bind::{PredicateKind, bind_predicate, bind_with_calls};
 use crate::catalog::{CheckConstraint, Descriptor, TableDescriptor};
 use crate::expr::compile;
 use crate::ir::ColumnRef;
-use crate::ir::expand::expand_own_row;
 use crate::pgcatalog::expression::columns_read;
 use crate::plan::ColumnSource;
 use crate::table::check_violated;
@@ -204,7 +203,7 @@ pub(super) async fn check_rows(
             row_value::stored(cx, &check.expr, table, boolean)
         }
         Ok(mut expr) => {
-            expand_own_row(&mut expr, table, cx.txn.catalog().snapshot())?;
+            crate::bind::virtuals::expand_row(&mut expr, table, cx.txn.catalog().snapshot())?;
             let width = table.columns.len();
             let slot =
                 |c: ColumnRef| usize::try_from(c.column).ok()?.checked_sub(1).filter(|slot| *slot < width);

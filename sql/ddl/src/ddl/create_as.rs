@@ -172,12 +172,13 @@ fn reject_concurrently(
 }
 
 /// Inserts the rows of a query into a table; their number.
-async fn fill(cx: &mut ExecContext<'_>, table: Oid, query: Query) -> Result<u64> {
+async fn fill(cx: &mut ExecContext<'_>, table: Oid, mut query: Query) -> Result<u64> {
     let catalog = cx.txn.catalog().shared().clone();
     let target =
         catalog.get(table).cloned().ok_or_else(|| SqlError::internal("table vanished during DDL"))?;
     let Descriptor::Table(descriptor) = &*target else { return Err(SqlError::internal("not a table")) };
     need::check_query(&catalog, descriptor.owner, &query)?;
+    crate::bind::virtuals::expand_query(&mut query, &catalog)?;
     let kind = ModifyKind::Insert {
         columns: descriptor.columns.iter().map(|c| c.number).collect(),
         source: InsertSource::Query(Box::new(query)),

@@ -102,7 +102,7 @@ pub(super) async fn add(
         ..Default::default()
     };
     reject_generated(&table, &new)?;
-    super::column::virtuals::reject(cx, &table, "foreign key constraints", |it| {
+    super::column::virtuals::reject(&table, "foreign key constraints", |it| {
         new.columns.contains(&it.number)
     })?;
     table.foreign_keys.push(new.clone());

@@ -93,6 +93,7 @@ async fn add_column(
     let new = Column {
         not_null: column.rejects_nulls(),
         is_virtual: column.is_virtual && has(LikePart::Generated),
+        is_computed_on_read: column.is_computed_on_read && has(LikePart::Generated),
         default: column.default.filter(|_| has(LikePart::Defaults)),
         generated: column.generated.filter(|_| has(LikePart::Generated)),
         comment: column.comment.filter(|_| has(LikePart::Comments)),

@@ -44,6 +44,7 @@ pub(super) fn may_take_steps(cx: &ExecContext<'_>, table: &TableDescriptor) -> b
 pub(super) fn may_succeed(cx: &ExecContext<'_>, table: &TableDescriptor) -> bool {
     let catalog = cx.txn.catalog().snapshot();
     may_take_steps(cx, table)
+        && table.computed_columns().next().is_none()
         && table.parents().next().is_none()
         && !catalog.heads_partition_tree(table)
         && !crate::bind::body::has_calling_check(catalog, table)

@@ -17,7 +17,6 @@ use crate::bind::{Names, TextKind, bind_stored_expr, bind_trigger_condition, sto
 use crate::catalog::{Bindings, CheckConstraint, Descriptor, ShadowTableDescriptor, TableDescriptor};
 use crate::expr::compile;
 use crate::ir::Expr;
-use crate::ir::expand::expand_own_row;
 use crate::plan::ColumnSource;
 use crate::syntax::ddl::{AlterAction, SequenceOption};
 use crate::table::{ShadowTable, TableCodec};
@@ -171,7 +170,7 @@ async fn alter_one(cx: &mut ExecContext<'_>, oid: Oid, changes: &[ColumnChange<'
     for Conversion { at, value, .. } in conversions {
         let value = match value {
             Ok(mut expr) => {
-                expand_own_row(&mut expr, &old.table, cx.txn.catalog().snapshot())?;
+                crate::bind::virtuals::expand_row(&mut expr, &old.table, cx.txn.catalog().snapshot())?;
                 let slot =
                     |number: i16| usize::try_from(number - 1).ok().filter(|slot| *slot < table.columns.len());
                 RowValue::from(ColumnSource::Expr(compile(&expr, &|c| slot(c.column))?))

@@ -89,14 +89,20 @@ pub(super) async fn rewrite_rows(
                     Some(computed) => computed.remove(key).ok_or_else(|| written_meanwhile(&new))?,
                     None => values_of(cx, &eval, set, &values).await?,
                 };
-                set.iter().zip(changed).for_each(|((column, _), value)| values[*column] = value);
+                for ((column, _), value) in set.iter().zip(changed) {
+                    values[*column] =
+                        if new.columns[*column].is_computed_on_read { Datum::Null } else { value };
+                }
                 // These indexes have no entries, but their expressions must not fail for any row.
                 for index in &codec.vector_indexes {
                     index.value(&values, &of_owner)?;
                 }
             }
             for &column in &encoded {
-                if new.columns[column].not_null && values[column].is_null() {
+                if new.columns[column].not_null
+                    && !new.columns[column].is_computed_on_read
+                    && values[column].is_null()
+                {
                     return Err(contains_nulls(&new, column));
                 }
                 encoder.set(column, &values[column]);
@@ -216,6 +222,10 @@ pub(super) async fn reject_nulls(
     table: &TableDescriptor,
     column: usize,
 ) -> Result<()> {
+    if table.columns[column].is_computed_on_read {
+        let predicate = super::column::virtuals::is_not_null(cx, table, column)?;
+        return check_rows(cx, table.oid, &predicate, || contains_nulls(table, column)).await;
+    }
     let codec = codec(cx, table.oid)?;
     let mut rows = TableReader::all(&codec, cx).await?;
     while rows.refill(&codec).await? {

@@ -6,7 +6,7 @@ use crate::access::{ExecContext, run_inner};
 use crate::bind::{self, NamedParam, Names, ParamTypes};
 use crate::catalog::TableDescriptor;
 use crate::exec::write::source::column_value;
-use crate::expr::{EvalContext, constrain};
+use crate::expr::{Compiled, EvalContext, constrain};
 use crate::pgcatalog::expression::{StoredExprKind, Style, shown};
 use crate::plan::{ColumnSource, Plans};
 use crate::syntax::Fragment;
@@ -33,12 +33,19 @@ struct RowColumn {
     at: usize,
     name: SmolStr,
     ty: Oid,
+    /// The expression of a virtual column. An error in binding it comes with the first row.
+    computed: Option<Result<Compiled>>,
 }
 
 impl From<ColumnSource> for RowValue {
     fn from(source: ColumnSource) -> RowValue {
         RowValue::Source(source)
     }
+}
+
+/// Compiles an expression over the stored columns of a row.
+pub(super) fn over_row(expr: &crate::ir::Expr) -> Result<Compiled> {
+    crate::expr::compile(expr, &|at| usize::try_from(at.column - 1).ok())
 }
 
 /// The value of a text that was rejected because it runs statements; `None`: there is another fault in it.
@@ -66,7 +73,10 @@ fn query(cx: &ExecContext<'_>, text: &str, table: &TableDescriptor, to: TypeRef)
     let catalog = cx.txn.catalog().snapshot();
     let columns = table.live_columns().map(|column| {
         let ty = catalog.base_type(column.ty).oid;
-        RowColumn { at: column.number as usize - 1, name: SmolStr::from(&column.name), ty }
+        let computed = column
+            .is_computed_on_read
+            .then(|| bind::virtuals::column_value(column, table, catalog).and_then(|value| over_row(&value)));
+        RowColumn { at: column.number as usize - 1, name: SmolStr::from(&column.name), ty, computed }
     });
     let columns: Vec<RowColumn> = columns.collect();
     let param = |name: &str, field: Option<&str>, of, ty| NamedParam {
@@ -101,7 +111,12 @@ impl RowValue {
             RowValue::Source(source) => return column_value(cx, eval, source, &[], row).await,
             RowValue::Statement(statement) => statement,
         };
-        let each = || statement.columns.iter().map(|column| row[column.at].clone());
+        let value = |column: &RowColumn| match &column.computed {
+            Some(value) => value.as_ref().map_err(SqlError::clone)?.eval(eval, row),
+            None => Ok(row[column.at].clone()),
+        };
+        let all = statement.columns.iter().map(value).collect::<Result<Vec<_>>>()?;
+        let each = || all.iter().cloned();
         let fields = statement.columns.iter().map(|column| column.ty).zip(each()).collect();
         let names = Some(statement.columns.iter().map(|column| column.name.clone()).collect());
         let whole = Datum::Record(Arc::new(types::Record { fields, names }));

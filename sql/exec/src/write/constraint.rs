@@ -177,6 +177,11 @@ pub(crate) fn complete_row(
             return Err(not_null_violation(to, eval, *column, values));
         }
     }
+    for (column, value) in &modify.virtual_not_null {
+        if value.eval(eval, values)?.is_null() {
+            return Err(not_null_violation(to, eval, *column, values));
+        }
+    }
     for (name, check) in &modify.checks {
         if let Datum::Bool(false) = check.eval(eval, values)? {
             return Err(check_violation(to, eval, name, values));
@@ -209,7 +214,11 @@ pub(super) fn with_row(
     }
     let (table, call, values) = (&to.statement.codec.table, &eval.call, to.as_named(values));
     let text = |columns: &mut dyn Iterator<Item = &Column>| {
-        row_text(columns.map(|c| (c.ty.oid, values[c.number as usize - 1].clone())), eval)
+        let shown = |c: &Column| match c.is_computed_on_read {
+            true => (Oid::TEXT, Datum::text("virtual")),
+            false => (c.ty.oid, values[c.number as usize - 1].clone()),
+        };
+        row_text(columns.map(shown), eval)
     };
     match call.session.viewer(call.catalog).visible_columns(table, |column| to.statement.action.gives(column))
     {

@@ -24,6 +24,7 @@ pub fn prepare_cursor(
     if tables.is_empty() {
         return Ok(None);
     }
+    bind::virtuals::expand_query(&mut query, &cx.catalog)?;
     let mut kind = plan_query(cx, query.clone(), Reader::Cursor)?;
     // A cursor may read its rows again, and must find them in the same order: it stays in the row executor.
     if let PlanKind::Select(select) = &mut kind {

@@ -79,13 +79,15 @@ pub struct ModifyPlan {
     pub unread: Vec<usize>,
     /// Positions of NOT NULL columns.
     pub not_null: Vec<usize>,
+    /// But for virtual ones, which come with their expressions.
+    pub virtual_not_null: Vec<(usize, Compiled)>,
     /// Name and expression of every CHECK, over the table's row.
     pub checks: Vec<(String, Compiled)>,
     /// But for those that call functions with statements.
     pub calling_checks: Vec<(String, RowExprs)>,
     /// What policies and the check options of views require.
     pub row_checks: Vec<RowCheckPlan>,
-    /// Generated columns: position and expression over the table's row.
+    /// Generated columns: position and expression over the table's row. That of a virtual column gives null.
     pub generated: Vec<(usize, Compiled)>,
     /// For each of them, the positions of the columns that it reads.
     pub generated_from: Vec<Vec<usize>>,
@@ -492,9 +494,16 @@ impl RowCompiler<'_> {
         if !matches!(action, ModifyAction::Delete { .. } | ModifyAction::Referential) {
             self.require_index_calls()?;
         }
-        let (mut generated, mut generated_from) = (vec![], vec![]);
+        let (mut generated, mut generated_from, mut virtual_not_null) = (vec![], vec![], vec![]);
         for (column, expr) in self.generated()? {
-            generated.push((column, self.row_expr(&expr)?));
+            let own = &self.table.columns[column];
+            if own.is_computed_on_read && own.rejects_nulls() {
+                virtual_not_null.push((column, self.row_expr(&expr)?));
+            }
+            generated.push((
+                column,
+                if own.is_computed_on_read { constant_null(own.ty)? } else { self.row_expr(&expr)? },
+            ));
             generated_from
                 .push(by_query::columns_of(&expr).iter().map(|(it, _)| it.column as usize - 1).collect());
         }
@@ -511,7 +520,7 @@ impl RowCompiler<'_> {
             catalog.indexes_of(self.table.oid).filter_map(|it| it.period_check(self.table)).collect();
         for check in self.table.checks.iter().filter(|check| !check.not_enforced).chain(&periods) {
             let mut expr = self.calling_tree(&check.expr, Some(self.table), TypeRef::of(Oid::BOOL))?;
-            crate::ir::expand::expand_own_row(&mut expr, self.table, catalog)?;
+            bind::virtuals::expand_row(&mut expr, self.table, catalog)?;
             unread::remove_read(&mut unread, &expr);
             if bind::body::needs_session(catalog, &expr)
                 || !super::sequence_calls([&expr].into_iter())?.is_empty()
@@ -530,7 +539,13 @@ impl RowCompiler<'_> {
         let plan = ModifyPlan {
             action,
             unread,
-            not_null: self.table.live_columns().filter(|c| c.rejects_nulls()).map(position).collect(),
+            not_null: self
+                .table
+                .live_columns()
+                .filter(|c| c.rejects_nulls() && !c.is_computed_on_read)
+                .map(position)
+                .collect(),
+            virtual_not_null,
             checks,
             calling_checks,
             row_checks: self.row_checks()?,

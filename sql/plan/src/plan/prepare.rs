@@ -83,6 +83,7 @@ pub(crate) fn prepare_with(
                 Err(denied) => (PlanKind::Denied(denied), columns_of(&bound)),
                 Ok(()) => {
                     follower_safe = FollowerSafe::of(cx, &bound);
+                    bind::virtuals::expand(&mut bound, &cx.catalog)?;
                     let (kind, columns) = plan_bound(cx, bound, types.types())?;
                     locks = locks.with_references(&kind);
                     (kind, columns)

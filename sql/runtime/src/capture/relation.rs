@@ -247,7 +247,8 @@ fn row_filters(
     let mut filters = vec![];
     for it in published.iter().filter(|it| it.publication.actions.contains(&action)) {
         let Some(text) = it.filter else { return Ok(vec![]) };
-        let filter = bind_stored_expr(catalog, text, Some(it.target), Some(TypeRef::of(Oid::BOOL)))?;
+        let mut filter = bind_stored_expr(catalog, text, Some(it.target), Some(TypeRef::of(Oid::BOOL)))?;
+        crate::bind::virtuals::expand_row(&mut filter, it.target, catalog)?;
         filters.push(compile(&filter, &|column| usize::try_from(column.column - 1).ok())?);
     }
     Ok(filters)

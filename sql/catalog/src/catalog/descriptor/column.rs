@@ -1,6 +1,6 @@
 //! Columns of tables, views and composite types.
 
-use super::AclItem;
+use super::{AclItem, TableDescriptor};
 use crate::types::TypeRef;
 use serde::{Deserialize, Serialize};
 
@@ -38,14 +38,25 @@ pub struct Column {
     /// `n_distinct` and `n_distinct_inherited`: stored and shown, as `hints` are.
     #[serde(default)]
     pub options: Vec<(String, String)>,
-    /// The column was declared VIRTUAL. Its values are computed and stored like those of any generated column.
+    /// The column was declared VIRTUAL.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_virtual: bool,
+    /// Rows have a null here, and readers evaluate `generated`. A virtual column without this mark comes from a release that
+    /// stored its values. It goes on doing so, since it may have indexes and foreign keys.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_computed_on_read: bool,
     /// The name that was given to its NOT NULL constraint.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub not_null_name: Option<String>,
     #[serde(default, skip_serializing_if = "NotNullOptions::is_default")]
     pub not_null_options: NotNullOptions,
+}
+
+impl TableDescriptor {
+    /// The virtual columns whose values no row has.
+    pub fn computed_columns(&self) -> impl Iterator<Item = &Column> {
+        self.live_columns().filter(|column| column.is_computed_on_read)
+    }
 }
 
 /// The attributes of a NOT NULL constraint.
@@ -98,6 +109,7 @@ impl Column {
             inherited: false,
             options: vec![],
             is_virtual: false,
+            is_computed_on_read: false,
             not_null_name: None,
             not_null_options: NotNullOptions::default(),
         }

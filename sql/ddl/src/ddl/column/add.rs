@@ -93,6 +93,11 @@ async fn fill(
     if let Some(default) = added.default.as_ref().filter(|_| sequences.is_empty()) {
         check_constants(cx, default, None)?;
     }
+    if added.is_computed_on_read {
+        set_layout(&mut table);
+        change::replace(cx, Descriptor::Table(table.clone())).await?;
+        return if added.not_null { rewrite::reject_nulls(cx, &table, at).await } else { Ok(()) };
+    }
     let is_empty = rewrite::is_empty(cx, &old).await?;
     let missing = match is_empty {
         true => Missing::Same(None),

@@ -164,6 +164,7 @@ impl Definition {
                 ..
             } => {
                 column.is_virtual = *generation_expr_mode == Some(GeneratedExpressionMode::Virtual);
+                column.is_computed_on_read = column.is_virtual;
                 column.generated = Some(expr.to_string());
                 self.with_default.push(number);
             }
@@ -242,6 +243,7 @@ pub(in crate::ddl) fn handed_down(
         inherited: true,
         identity: column.identity.filter(|_| super::identity::reaches_partitions(cx, parent)),
         is_virtual: column.is_virtual,
+        is_computed_on_read: column.is_computed_on_read,
         ..Column::new(0, column.name.clone(), column.ty)
     })
 }
@@ -331,7 +333,8 @@ pub(in crate::ddl) fn settle_generated(
 ) -> Result<()> {
     let Some(text) = table.columns[at].generated.clone() else { return Ok(()) };
     let text = stored::stored_value_text(cx, text, Some(&*table), table.columns[at].ty)?;
-    let read = columns_read(&check_place(cx, ExprSite::Generated, &text, Some(&*table))?);
+    let written = check_place(cx, ExprSite::Generated, &text, Some(&*table))?;
+    let read = columns_read(&written);
     let rejected = |message: &str| SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, message);
     if read.contains(&0) {
         return Err(rejected("cannot use whole-row variable in column generation expression")
@@ -346,7 +349,7 @@ pub(in crate::ddl) fn settle_generated(
             rejected(&message).with_detail("A generated column cannot reference another generated column.")
         );
     }
-    super::virtuals::reject_user_defined(cx, table, at, &text)?;
+    super::virtuals::reject_user_defined(&table.columns[at], &written)?;
     let expr = bind_text(cx, &text, Some(&*table), table.columns[at].ty)?;
     check_constants(cx, &text, Some(&*table))?;
     if volatility::stored_may_change(cx, table, &text, &expr)? {

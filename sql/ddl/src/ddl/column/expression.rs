@@ -7,7 +7,7 @@ use crate::catalog::{Descriptor, TableDescriptor};
 use crate::ddl::{change, exclusion, partition, partition_tree, retype, rewrite, stored};
 use crate::plan::{self, PlanContext};
 
-/// Recomputes the column in every row, and checks the constraints over it.
+/// Recomputes a stored column in every row, and checks the constraints over it.
 pub(super) async fn set(
     cx: &mut ExecContext<'_>,
     table: &TableDescriptor,
@@ -39,10 +39,16 @@ pub(super) async fn set(
         settle_generated(&mut relation, at, cx)?;
         let old = rewrite::codec(cx, oid)?;
         change::replace(cx, Descriptor::Table(relation.clone())).await?;
+        rewritten.push((oid, at));
+        if relation.columns[at].is_computed_on_read {
+            if relation.columns[at].not_null {
+                rewrite::reject_nulls(cx, &relation, at).await?;
+            }
+            continue;
+        }
         let plans = PlanContext { catalog: cx.txn.catalog().shared().clone(), info: cx.info.clone() };
         let source = plan::source_of_column(&plans, oid, at)?;
         rewrite::rewrite_rows(cx, &old, relation, &[(at, source.into())]).await?;
-        rewritten.push((oid, at));
     }
     for (oid, at) in rewritten {
         retype::recheck_rows(cx, oid, &[at]).await?;

@@ -123,7 +123,7 @@ fn merge_own(cx: &ExecContext<'_>, inherited: &Column, own: &mut Column, has_def
         return Err(invalid(format!("{subject} inherits from generated column but specifies {what}")));
     }
     own.generated.clone_from(&inherited.generated);
-    own.is_virtual = inherited.is_virtual;
+    (own.is_virtual, own.is_computed_on_read) = (inherited.is_virtual, inherited.is_computed_on_read);
     Ok(())
 }
 

@@ -133,6 +133,7 @@ fn bound(cx: &PlanContext, statement: &Statement, types: &ParamTypes) -> Result<
     need::check(&cx.catalog, cx.info.role, &bound)?;
     let Bound::Query(mut query) = bound else { return Err(SqlError::internal("a SELECT that is no query")) };
     query.locking.clear();
+    bind::virtuals::expand_query(&mut query, &cx.catalog)?;
     if !query.properties(Some(&cx.catalog)).allows(Rewrite::Repeat) || !query.samples.is_empty() {
         return Err(SqlError::not_built(
             "EXPLAIN (FOLLOW) of a query with volatile functions or TABLESAMPLE",

@@ -90,9 +90,10 @@ impl ExplainPlan {
             || matches!(plan.kind, PlanKind::Select(_) | PlanKind::PartitionTree(_))
             || (options.analyze && plan.query().is_some());
         let bound = needs_tree.then(|| bind::bind(&mut cx.bind_context(&mut types.clone()), statement));
-        let bound = bound.transpose()?;
+        let mut bound = bound.transpose()?;
         let shows_steps =
             cx.info.viewer(&cx.catalog).may_see(bound.as_ref().map_or(Source::Unknown, Source::Steps));
+        bound.iter_mut().try_for_each(|bound| bind::virtuals::expand(bound, &cx.catalog))?;
         ExplainPlan::of_bound(cx, (bound, shows_steps), plan, options)
     }
 
@@ -157,6 +158,7 @@ fn for_row_executor(
     let Bound::Query(mut query) = bind::bind(&mut cx.bind_context(&mut types.clone()), statement)? else {
         return Ok(plan);
     };
+    bind::virtuals::expand_query(&mut query, &cx.catalog)?;
     pull_up(&mut query, &cx.catalog, &cx.info)?;
     Ok(plan.with_kind(PlanKind::Query(Box::new(QueryPlan::new(query)))))
 }

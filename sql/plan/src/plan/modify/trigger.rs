@@ -55,6 +55,7 @@ pub fn plans(
 
 /// `query` comes from `bind::trigger_condition`.
 pub fn condition(catalog: &CatalogSnapshot, table: &TableDescriptor, mut query: Query) -> Result<RowExprs> {
+    bind::virtuals::expand_query(&mut query, catalog)?;
     expand_ranges(&mut query)?;
     rewrite::query(&mut query, 0, &mut |e, _| {
         match e.kind {

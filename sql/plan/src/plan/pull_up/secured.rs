@@ -37,6 +37,8 @@ fn policies(query: &Query, range: FromIndex, catalog: &CatalogSnapshot) -> Optio
     let FromKind::Subquery { query: inner, .. } = &query.ranges[range.0 as usize].kind else { return None };
     let filter = inner.secured_table().and(inner.filter.as_ref())?;
     let fits = inner.samples.is_empty()
+        // The expression of a virtual column could leak in a predicate that looks harmless here.
+        && inner.targets.iter().all(|target| matches!(target.expr.kind, ExprKind::Column(_)))
         && query.from.iter().find_map(|item| place_of(item, range, true)) == Some(FromPosition::Free)
         && filter.properties(Some(catalog)).allows(Rewrite::Move)
         // A subplan gets no guard that has a simple CASE.
