@@ -92,4 +92,8 @@ impl RowSink for Rows<'_> {
     fn is_full(&self) -> bool {
         self.out.len() >= FLUSH_BYTES
     }
+
+    fn described(&self) -> &[OutputColumn] {
+        self.columns
+    }
 }

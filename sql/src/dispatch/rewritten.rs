@@ -4,13 +4,14 @@ use super::start;
 use crate::access::{Discard, ExecContext, Progress, RowSink, StoreSink};
 use crate::exec::write::constraint::pin_table;
 use crate::exec::write::modifying_cte::PartsState;
+use crate::ir::OutputColumn;
 use crate::plan::{Plan, RewrittenPlan};
 use crate::resources::RowStore;
 use crate::types::Datum;
-use crate::{Result, SqlError};
+use crate::{Result, SqlError, SqlState};
 use txn::TableMode;
 
-/// All steps run in the first call; the rows of RETURNING then go out.
+/// All steps run in the first call; the rows of RETURNING or of a SELECT action then go out.
 pub(super) async fn run(
     state: &mut PartsState,
     plan: &Plan,
@@ -22,11 +23,25 @@ pub(super) async fn run(
 ) -> Result<Progress> {
     if !state.has_run() {
         pin_targets(plan, cx).await?;
+        let sent = sent_step(rewritten, sink.described())?;
         let (tag, rows) =
-            run_steps(rewritten, params, cx).await.map_err(|error| cx.txn.restart.passed_on(error))?;
+            run_steps(rewritten, sent, params, cx).await.map_err(|error| cx.txn.restart.passed_on(error))?;
         state.finish(tag, rows);
     }
     state.drain(max_rows, sink)
+}
+
+/// The step whose rows go out, to a client that expects these columns.
+fn sent_step(plan: &RewrittenPlan, described: &[OutputColumn]) -> Result<Option<usize>> {
+    let Some(selected) = plan.selected_columns().filter(|_| !described.is_empty()) else {
+        return Ok(plan.returning);
+    };
+    match selected.iter().map(|it| it.ty).eq(described.iter().map(|it| it.ty)) {
+        true => Ok(plan.selecting),
+        false => {
+            Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, "cached plan must not change result type"))
+        }
+    }
 }
 
 /// While the statement can still be planned again: a relation's descriptor changes with its rules.
@@ -43,6 +58,7 @@ async fn pin_targets(plan: &Plan, cx: &mut ExecContext<'_>) -> Result<()> {
 
 async fn run_steps(
     plan: &RewrittenPlan,
+    sent: Option<usize>,
     params: &[Datum],
     cx: &mut ExecContext<'_>,
 ) -> Result<(String, RowStore)> {
@@ -52,7 +68,7 @@ async fn run_steps(
             cx.txn.start_next_step();
         }
         let mut kept = StoreSink::new(&mut rows, cx);
-        let sink: &mut dyn RowSink = if plan.returning == Some(at) { &mut kept } else { &mut Discard };
+        let sink: &mut dyn RowSink = if sent == Some(at) { &mut kept } else { &mut Discard };
         match start(step, params.to_vec()).run(cx, None, sink).await? {
             Progress::Done(own) if plan.counted == Some(at) => tag = own,
             Progress::Done(_) => {}

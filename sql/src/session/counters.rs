@@ -80,6 +80,10 @@ pub(super) struct Counting<'s> {
 }
 
 impl RowSink for Counting<'_> {
+    fn described(&self) -> &[crate::ir::OutputColumn] {
+        self.sink.described()
+    }
+
     fn row(&mut self, row: &[Datum]) -> Result<()> {
         self.rows += 1;
         self.sink.row(row)

@@ -128,6 +128,19 @@ impl Session {
         self.analyse(old.statement.clone(), old.params.clone())?.replacing(old)
     }
 
+    /// As `portal`, for the simple protocol, in which the rows of a rule's SELECT action reach the client.
+    pub(super) fn simple_portal(&mut self, prepared: Arc<Prepared>, params: Vec<Datum>) -> Result<Portal> {
+        let selected = match prepared.plan.as_ref().map(|plan| &plan.kind) {
+            Some(crate::plan::PlanKind::Rewritten(rules)) => rules.selected_columns().map(Arc::from),
+            _ => None,
+        };
+        let mut portal = self.portal(prepared, params, Formats::default())?;
+        if selected.is_some() {
+            portal.columns = selected;
+        }
+        Ok(portal)
+    }
+
     pub(super) fn portal(
         &mut self,
         prepared: Arc<Prepared>,

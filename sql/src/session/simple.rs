@@ -2,7 +2,7 @@
 
 use super::lifecycle::Session;
 use super::plan_cache::{Known, is_lasting};
-use super::portals::{Formats, Portal};
+use super::portals::Portal;
 use super::run;
 use super::statements::Prepared;
 use crate::error::Notice;
@@ -77,7 +77,7 @@ impl Session {
             return None;
         }
         let params = self.literal_values(literals, &prepared)?;
-        self.portal(prepared, params, Formats::default()).ok()
+        self.simple_portal(prepared, params).ok()
     }
 
     fn alike(&mut self, text: &str) -> Option<(Arc<Prepared>, Vec<Literal>)> {
@@ -166,7 +166,7 @@ impl Session {
 
     /// The second half of `open`.
     pub fn open_analysed(&mut self, prepared: Arc<Prepared>) -> Result<Portal> {
-        self.portal(prepared, Vec::new(), Formats::default())
+        self.simple_portal(prepared, Vec::new())
     }
 
     /// Whether PostgreSQL would have reported a query's error before it described the rows.

@@ -2,7 +2,7 @@
 
 use super::prepare::{PlanContext, plan_bound};
 use super::{CostClass, Plan, PlanKind, locks_of};
-use crate::ir::{Bound, Rewritten};
+use crate::ir::{Bound, OutputColumn, Rewritten};
 use crate::words::TriggerEvent;
 use crate::{Oid, Result};
 use std::sync::Arc;
@@ -13,6 +13,8 @@ pub struct RewrittenPlan {
     pub steps: Vec<Arc<Plan>>,
     /// The step whose rows the client gets.
     pub returning: Option<usize>,
+    /// Without that one, the last SELECT action. Only the simple protocol has its rows.
+    pub selecting: Option<usize>,
     /// The step whose command tag it gets.
     pub counted: Option<usize>,
     pub event: TriggerEvent,
@@ -23,6 +25,9 @@ impl RewrittenPlan {
         let Rewritten { steps, counted, event, .. } = rewritten;
         let returning =
             steps.iter().position(|step| matches!(step, Bound::Modify(it) if !it.returning.is_empty()));
+        // The query that stands for NOTIFY has no named column.
+        let is_select = |step: &Bound| matches!(step, Bound::Query(it) if it.targets.iter().any(|it| !it.name.is_empty()));
+        let selecting = steps.iter().rposition(is_select).filter(|_| returning.is_none());
         let plan = |step| {
             let (locks, cost_class) = (locks_of(&step), CostClass::of(&step));
             let (kind, columns) = plan_bound(cx, step, params)?;
@@ -43,9 +48,15 @@ impl RewrittenPlan {
         Ok(RewrittenPlan {
             steps: steps.into_iter().map(plan).collect::<Result<_>>()?,
             returning,
+            selecting,
             counted,
             event,
         })
+    }
+
+    /// The columns of `selecting`.
+    pub fn selected_columns(&self) -> Option<&[OutputColumn]> {
+        self.steps[self.selecting?].columns.as_deref()
     }
 
     /// The command tag if no step is counted.

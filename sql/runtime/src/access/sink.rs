@@ -11,6 +11,10 @@ pub trait RowSink: Send {
     fn row(&mut self, row: &[Datum]) -> Result<()>;
     /// Whether the caller should empty the sink before it takes more rows.
     fn is_full(&self) -> bool;
+    /// The columns that a client has been told to expect, if the rows go to one.
+    fn described(&self) -> &[crate::ir::OutputColumn] {
+        &[]
+    }
 }
 
 /// Keeps all rows in memory.
