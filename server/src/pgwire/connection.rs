@@ -29,7 +29,6 @@ use sql::settings::{ErrorLevel, NoticeLevel, Statements};
 use sql::shared::Phase;
 use sql::types::Encoding;
 use sql::{SqlError, SqlState};
-use sql_heap::Charged;
 use std::future::poll_fn;
 use std::io;
 use std::pin::pin;
@@ -165,12 +164,12 @@ impl Connection {
     ) -> io::Result<Option<Box<ClientConnection>>> {
         self.socket.move_here()?;
         let outcome = loop {
-            let account = self.session.handle().cancel.account().clone();
-            let next = Box::pin(Charged::new(account.clone(), self.serve_here())).await;
+            let cancel = self.session.handle().cancel.clone();
+            let next = Box::pin(cancel.charge(self.serve_here())).await;
             let step = match next {
                 Ok(Next::Apart(message)) => {
-                    let moved = elsewhere
-                        .spawn(BlockingTask::new(Charged::new(account, self.message_apart(message))));
+                    let moved =
+                        elsewhere.spawn(BlockingTask::new(cancel.charge(self.message_apart(message))));
                     let (connection, outcome) = moved.await.map_err(io::Error::other)?;
                     self = connection;
                     outcome.map(|()| Woken::Work)

@@ -62,6 +62,7 @@ fn put_value(
     out.extend_from_slice(&[0; 4]);
     match format {
         Format::Text => {
+            let _memory = sql::memory::reserve_nested_output(value)?;
             run::output(column.ty.oid, value, info, out);
             info.format.client_encoding.encode_tail(out, from + 4)?;
         }

@@ -163,3 +163,53 @@ async fn a_client_that_is_gone_is_missed() {
     assert_ne!(value(&client, "show tcp_keepalives_idle").await, "0");
     server.stop();
 }
+
+/// Each of these has small arguments, and takes many seconds or hours.
+const LONG_CALLS: [&str; 15] = [
+    "repeat('a', 2000000) like '%' || repeat('a', 1000000) || 'b'",
+    "regexp_match(repeat('a', 20000), repeat('(a*)', 200) || '(a{255}){40}$')",
+    "translate(repeat('a', 1000000), repeat('b', 1000000), '')",
+    "ltrim(repeat('a', 3000000), repeat('b', 3000000) || 'a')",
+    "array_fill(1, '{300000}') && array_fill(2, '{300000}')",
+    "array_fill(1, '{300000}') || 2 @> array_fill(2, '{300000}')",
+    "to_jsonb(array_fill(1, '{100000}') || 2) @> to_jsonb(array_fill(2, '{100000}'))",
+    "jsonb_path_exists(to_jsonb(array_fill(1, '{3000}')), '$[*] ? (exists($[*] ? (exists($[*] ? (@ > 1)))))')",
+    "ln(('0.' || repeat('0', 16000) || '7')::numeric)",
+    "ts_headline('simple', repeat('a ', 100000), 'a & b', 'MaxWords=100000')",
+    "ts_rank_cd(to_tsvector('simple', string_agg('a' || n, ' ')), 'a:* & b') from generate_series(1, 16000) n",
+    "to_tsvector('simple', repeat('1_', 1000000))",
+    "strict_word_similarity('b', repeat('a ', 100000))",
+    "(repeat('a.', 60000) || 'a')::ltree ~ (repeat('*.', 60000) || 'b')::lquery",
+    "p ?# (p + point(0, 9)) from (select ('[' || repeat('(0,0),(1,1),', 50000) || '(0,0)]')::path) s (p)",
+];
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_timeout_stops_a_long_call() {
+    let (server, _dir) = Server::insecure();
+    let client = server.client().await;
+    client
+        .batch_execute("create extension pg_trgm; create extension ltree; set statement_timeout = 200")
+        .await
+        .unwrap();
+    for call in LONG_CALLS {
+        let result = timeout(TIMEOUT, client.batch_execute(&format!("select {call}"))).await.expect(call);
+        assert_eq!(code(&result.expect_err(call)), "57014", "{call}");
+    }
+    server.stop();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cancel_stops_a_long_call_on_either_executor() {
+    let (server, _dir) = Server::insecure();
+    let mut client = Wire::open(&server).await;
+    for executor in ["row", "batch"] {
+        client.send(&format!("set phantom.executor = {executor}")).await;
+        assert_eq!(client.response().await, None);
+        client.send("select repeat('a', 2 * n) like '%' || repeat('a', n) || 'b' from unnest('{1000000}'::int[]) n").await;
+        wait_for(&server, client.pid(), "active").await;
+        client.cancel(&server).await;
+        let error = timeout(TIMEOUT, client.response()).await.expect(executor);
+        assert!(error.is_some_and(|error| error.contains("57014")), "{executor}");
+    }
+    server.stop();
+}

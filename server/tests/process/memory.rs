@@ -59,6 +59,31 @@ async fn a_large_array_is_reserved_before_it_is_copied() {
     assert_within_limit(&server);
 }
 
+#[tokio::test]
+async fn a_call_whose_result_explodes_fails_before_it_allocates() {
+    let (server, client, _dir) = start().await;
+    let nested = |levels: usize| format!("{}'a b'{}", "row(".repeat(levels), ")".repeat(levels));
+    let (row, deep) =
+        (nested(31), "(repeat('[', 100) || repeat('1,', 500000) || '1' || repeat(']', 100))::jsonb");
+    for (statement, expected) in [
+        (format!("select length({row}::text)"), "54000"),
+        (format!("select length({}::text)", nested(28)), "53200"),
+        (format!("select {row}"), "54000"),
+        (format!("select array_to_string(array[{row}], '')"), "54000"),
+        (format!("do $$ begin raise notice '%', {row}; end $$"), "54000"),
+        ("do $$ declare r record; begin select repeat('a', 999) a into r; loop select r a, r b into r; end loop; end $$".into(), "53200"),
+        ("select array_fill(1e100000, '{9000}')".into(), "53200"),
+        (format!("select jsonb_pretty({deep})"), "53200"),
+        (r"select regexp_match('a', repeat('(a)', 10000) || '\1')".into(), "2201B"),
+        ("select regexp_match(repeat('a', 15000000), repeat('(', 30) || '.*' || repeat(')', 30))".into(), "53200"),
+    ] {
+        assert_eq!(code(&client.batch_execute(&statement).await.expect_err(&statement)), expected, "{statement}");
+    }
+    let groups = "select cardinality(regexp_match(repeat('a', 10000), repeat('(a)', 10000)))";
+    assert_eq!(value(&client, groups).await, "10000");
+    assert_within_limit(&server);
+}
+
 fn assert_within_limit(server: &Server) {
     let status = std::fs::read_to_string(format!("/proc/{}/status", server.pid())).unwrap();
     let peak_kib: u64 =

@@ -57,13 +57,17 @@ impl Planned {
     }
 
     pub(super) fn start(&self, env: &QueryEnv) -> Result<Batches> {
-        env.session.node.engine.start(
-            self.plan.clone(),
-            self.threads,
-            self.priority(env),
-            env.context(self.threads, max_rows(&self.plan)),
-            &env.info,
-        )
+        let context = env.context(self.threads, max_rows(&self.plan));
+        // The threads follow the query's token, since the session forgets a cancel when its statement returns.
+        env.cancel.charge_now(|| {
+            env.session.node.engine.start(
+                self.plan.clone(),
+                self.threads,
+                self.priority(env),
+                context,
+                &env.info,
+            )
+        })
     }
 
     /// The same for a client, who gets the rows before an error if the query is short. Side effects wait for `demand`.

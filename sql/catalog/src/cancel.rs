@@ -2,7 +2,7 @@
 
 use crate::{Result, SqlError, SqlState};
 use parking_lot::Mutex;
-use sql_types::memory::{self, Account, Charged};
+use sql_types::memory::{self, Account, Charged, Statement, Supervisor};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU32, Ordering};
 use tokio::time::Instant;
@@ -104,9 +104,19 @@ impl CancelToken {
         &self.0.account
     }
 
-    /// Makes what `work` allocates count for the statement, which is cancelled if the node runs out of memory.
+    /// Makes what `work` allocates count for the statement, which is cancelled if the node runs out of memory. Long calls
+    /// inside it follow this token (`sql_types::interrupt`).
     pub fn charge<F>(&self, work: F) -> Charged<F> {
-        Charged::new(self.0.account.clone(), work)
+        Charged::new(self.statement(), work)
+    }
+
+    /// As `charge`, for a function and for the tasks that it spawns.
+    pub fn charge_now<T>(&self, work: impl FnOnce() -> T) -> T {
+        self.statement().enter(work)
+    }
+
+    fn statement(&self) -> Statement {
+        Statement { account: self.0.account.clone(), supervisor: Some(Arc::new(self.clone())) }
     }
 
     /// Defers cancellation until the returned guard is dropped.
@@ -161,9 +171,26 @@ impl CancelToken {
     }
 }
 
+impl Supervisor for CancelToken {
+    fn supervise(&self) -> std::result::Result<(), Box<dyn std::error::Error>> {
+        Ok(self.check_with_deadline()?)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+    use sql_types::interrupt;
+
+    #[test]
+    fn long_work_stops_when_its_query_has_ended() {
+        let (query, guard) = CancelToken::default().for_query();
+        let work = || query.charge_now(|| interrupt::check(usize::MAX)).map_err(|error| error.code());
+        assert_eq!(work(), Ok(()));
+        drop(guard);
+        assert_eq!(work(), Err(SqlState::QUERY_CANCELED));
+        assert!(interrupt::check(usize::MAX).is_ok(), "the thread works for no statement now");
+    }
 
     #[test]
     fn a_query_stays_cancelled_when_its_session_continues() {

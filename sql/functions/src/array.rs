@@ -6,10 +6,10 @@ mod store;
 use super::args::{array, int4, text};
 use super::collation::field_key;
 use super::{KernelContext, Table};
-use sql_types::memory;
 use sql_types::types::array::{MAX_DIMS, check_bounds, check_made, too_large};
 use sql_types::types::{ArrayDim, ArrayValue, Datum, Io, compare};
 use sql_types::{Oid, Result, SqlError, SqlState};
+use sql_types::{interrupt, memory};
 use std::borrow::Cow;
 use std::sync::Arc;
 
@@ -232,9 +232,12 @@ fn to_text(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
         Some(shown) => Some(text(shown)?),
     };
     let io: Io<'_> = cx.io();
-    let shown =
-        |item: &Datum| io.to_text(io.base_of(array.element), item).or_else(|| null.map(str::to_owned));
-    let parts = memory::collect(array.items.iter().filter_map(shown).map(Ok))?;
+    let shown = |item: &Datum| {
+        io.try_to_text(io.base_of(array.element), item)
+            .transpose()
+            .or_else(|| null.map(|it| Ok(it.to_owned())))
+    };
+    let parts = memory::collect(array.items.iter().filter_map(shown))?;
     crate::text::joined(&parts, delimiter)
 }
 
@@ -360,20 +363,19 @@ fn dims(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
 }
 
 /// Whether every element of `b` is in `a`; nulls are in nothing.
-fn contains(a: &ArrayValue, b: &ArrayValue) -> bool {
+fn contains(a: &ArrayValue, b: &ArrayValue) -> Result<bool> {
     let in_a = |wanted: &Datum| {
         !wanted.is_null()
             && a.items.iter().any(|item| !item.is_null() && compare(a.element, item, wanted).is_eq())
     };
-    b.items.iter().all(in_a)
+    interrupt::all(&b.items, a.items.len(), in_a)
 }
 
 fn overlaps(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let (a, b) = (array(&args[0])?, array(&args[1])?);
-    let found =
-        a.items.iter().filter(|item| !item.is_null()).any(|item| {
-            b.items.iter().any(|other| !other.is_null() && compare(a.element, item, other).is_eq())
-        });
+    let found = interrupt::any(a.items.iter().filter(|item| !item.is_null()), b.items.len(), |item| {
+        b.items.iter().any(|other| !other.is_null() && compare(a.element, item, other).is_eq())
+    })?;
     Ok(Datum::Bool(found))
 }
 
@@ -406,7 +408,7 @@ pub const TABLE: Table = &[
     ("array_to_text_null", to_text),
     ("text_to_array", from_text),
     ("text_to_array_null", from_text),
-    ("arraycontains", |_, args| Ok(Datum::Bool(contains(&*array(&args[0])?, &*array(&args[1])?)))),
-    ("arraycontained", |_, args| Ok(Datum::Bool(contains(&*array(&args[1])?, &*array(&args[0])?)))),
+    ("arraycontains", |_, args| Ok(Datum::Bool(contains(&*array(&args[0])?, &*array(&args[1])?)?))),
+    ("arraycontained", |_, args| Ok(Datum::Bool(contains(&*array(&args[1])?, &*array(&args[0])?)?))),
     ("arrayoverlap", overlaps),
 ];

@@ -30,11 +30,6 @@ pub trait Caller: TypeLookup {
     /// Sends a NOTICE to the client, if there is one.
     fn notice(&self, _message: String) {}
 
-    /// Fails after a cancel request or a timeout. It takes a lock, so a kernel calls it rarely.
-    fn check_cancel(&self) -> Result<()> {
-        Ok(())
-    }
-
     /// The session's generator.
     fn random(&self) -> &Random;
 

@@ -166,8 +166,10 @@ fn from_record(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
                 Some(shape) => shape.names.get(at).cloned().unwrap_or_default(),
                 None => row.name(at),
             };
-            let field = |(at, (ty, value)): (usize, &(Oid, Datum))| (name(at).into(), io.to_text(*ty, value));
-            row.iter().enumerate().map(field).collect()
+            let field = |(at, (ty, value)): (usize, &(Oid, Datum))| {
+                Ok((name(at).into(), io.try_to_text(*ty, value)?))
+            };
+            row.iter().enumerate().map(field).collect::<Result<_>>()?
         }
         (_, Some(shape)) => shape.names.iter().map(|name| (name.to_string(), None)).collect(),
         (_, None) => return Ok(Datum::Null),

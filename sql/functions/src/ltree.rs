@@ -2,6 +2,7 @@
 
 use super::args::{array, int4, invalid, text};
 use super::{KernelContext, Table};
+use sql_types::interrupt;
 use sql_types::types::ltree::pattern::{self, Pattern};
 use sql_types::types::ltree::words::{self, Condition};
 use sql_types::types::ltree::{check, labels};
@@ -41,7 +42,7 @@ fn pattern_of(value: &Datum) -> Result<Pattern> {
 }
 
 fn matches(path: &Datum, pattern: &Datum) -> Result<bool> {
-    Ok(pattern_of(pattern)?.matches(&labels(text(path)?)))
+    pattern_of(pattern)?.matches(&labels(text(path)?))
 }
 
 fn condition_of(value: &Datum) -> Result<Condition> {
@@ -67,6 +68,7 @@ fn elements(value: &Datum) -> Result<Vec<Datum>> {
 /// The first path of an array that a test takes, or null.
 fn first(paths: &Datum, test: impl Fn(&Datum) -> Result<bool>) -> Result<Datum> {
     for path in elements(paths)? {
+        interrupt::check(text(&path)?.len())?;
         if test(&path)? {
             return Ok(path);
         }
@@ -84,7 +86,7 @@ fn any_below(paths: &Datum, path: &Datum) -> Result<bool> {
 
 fn first_match(paths: &Datum, pattern: &Datum) -> Result<Datum> {
     let pattern = pattern_of(pattern)?;
-    first(paths, |one| Ok(pattern.matches(&labels(text(one)?))))
+    first(paths, |one| pattern.matches(&labels(text(one)?)))
 }
 
 fn first_held(paths: &Datum, condition: &Datum) -> Result<Datum> {
@@ -139,9 +141,13 @@ fn index(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let (path, wanted) = (labels(text(&args[0])?), labels(text(&args[1])?));
     let start = args.get(2).map(int4).transpose()?.unwrap_or(0);
     let start = if start < 0 { start.saturating_add(path.len() as i32).max(0) } else { start } as usize;
-    let mut places = path.windows(wanted.len().max(1)).enumerate().skip(start);
-    let found = places.find(|(_, labels)| *labels == wanted).map_or(-1, |(at, _)| at as i32);
-    Ok(Datum::Int4(found))
+    for (at, labels) in path.windows(wanted.len().max(1)).enumerate().skip(start) {
+        interrupt::check(wanted.len())?;
+        if labels == wanted {
+            return Ok(Datum::Int4(at as i32));
+        }
+    }
+    Ok(Datum::Int4(-1))
 }
 
 /// The longest common ancestor; null without any, or with an empty one.

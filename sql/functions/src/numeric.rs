@@ -2,6 +2,7 @@
 
 use super::args::{self, numeric};
 use super::{KernelContext, Table};
+use sql_types::interrupt;
 use sql_types::types::{Datum, Numeric};
 use sql_types::{Result, SqlError, SqlState};
 
@@ -94,6 +95,7 @@ fn factorial(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     }
     let mut value = Numeric::from_i64(1);
     for factor in 2..=n {
+        interrupt::check(value.digits.len())?;
         value = value.mul(&Numeric::from_i64(factor))?;
     }
     Ok(Datum::Numeric(value))
@@ -107,6 +109,7 @@ fn gcd(a: &Numeric, b: &Numeric) -> Result<Numeric> {
     let scale = a.scale.max(b.scale);
     let (mut a, mut b) = (a.abs(), b.abs());
     while !b.is_zero() {
+        interrupt::check(a.digits.len())?;
         (a, b) = (b.clone(), a.rem(&b)?);
     }
     Ok(a.round(scale.into()))

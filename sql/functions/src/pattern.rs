@@ -3,7 +3,10 @@
 use super::args::{bytes, text};
 use super::{KernelContext, Table};
 use sql_types::types::Datum;
-use sql_types::{Result, SqlError, SqlState};
+use sql_types::{Result, SqlError, SqlState, interrupt};
+
+/// Bytes of a value that a part of a pattern matches before it fails.
+const LONG_MATCH: usize = 16;
 
 /// Whether a value matches a LIKE pattern over bytes; 22025 for a pattern that ends in its escape. `width` says how many
 /// bytes `_` takes.
@@ -51,6 +54,10 @@ fn like_bytes(value: &[u8], pattern: &[u8], width: fn(&[u8]) -> usize) -> Result
         }
         match retry {
             Some((from, pattern_at)) if from < value.len() => {
+                // Only the retries of long partial matches take more than linear time.
+                if v - from > LONG_MATCH {
+                    interrupt::check(v - from)?;
+                }
                 let mut next = from + width(&value[from..]);
                 if let Some(literal) =
                     pattern.get(pattern_at).filter(|byte| !matches!(**byte, b'%' | b'_' | b'\\'))

@@ -71,12 +71,14 @@ impl Pair {
         Some((self.a.first()?, self.a.last()?, self.b.first()?, self.b.last()?))
     }
 
-    /// Whether two parts have a value in common.
-    fn meet(&self, x: &Part, y: &Part) -> bool {
-        let below = |upper: &Bound, lower: &Bound| {
-            compare_bounds(self.element, (upper, Side::Upper), (lower, Side::Lower)).is_lt()
-        };
-        !below(&x.1, &y.0) && !below(&y.1, &x.0)
+    fn is_below(&self, x: &Part, y: &Part) -> bool {
+        compare_bounds(self.element, (&x.1, Side::Upper), (&y.0, Side::Lower)).is_lt()
+    }
+
+    /// Those of some sorted, disjoint parts that have a value in common with another one.
+    fn meeting<'p>(&self, parts: &'p [Part], other: &Part) -> &'p [Part] {
+        let rest = &parts[parts.partition_point(|part| self.is_below(part, other))..];
+        &rest[..rest.partition_point(|part| !self.is_below(other, part))]
     }
 
     fn covers(&self, outer: &Part, inner: &Part) -> bool {
@@ -85,11 +87,11 @@ impl Pair {
     }
 
     fn contains(&self) -> bool {
-        self.b.iter().all(|inner| self.a.iter().any(|outer| self.covers(outer, inner)))
+        self.b.iter().all(|inner| self.meeting(&self.a, inner).iter().any(|outer| self.covers(outer, inner)))
     }
 
     fn overlaps(&self) -> bool {
-        self.a.iter().any(|x| self.b.iter().any(|y| self.meet(x, y)))
+        self.a.iter().any(|x| !self.meeting(&self.b, x).is_empty())
     }
 
     /// Whether all of `a` lies below all of `b`; never for an empty one.
@@ -129,7 +131,7 @@ impl Pair {
     }
 
     fn intersection(&self) -> Vec<Part> {
-        let pairs = self.a.iter().flat_map(|x| self.b.iter().map(move |y| (x, y)));
+        let pairs = self.a.iter().flat_map(|x| self.meeting(&self.b, x).iter().map(move |y| (x, y)));
         let common = |(x, y): (&Part, &Part)| {
             let lower = if compare_bounds(self.element, (&x.0, Side::Lower), (&y.0, Side::Lower)).is_ge() {
                 &x.0
@@ -143,30 +145,26 @@ impl Pair {
             };
             (lower.clone(), upper.clone())
         };
-        pairs.filter(|(x, y)| self.meet(x, y)).map(common).collect()
+        pairs.map(common).collect()
     }
 
     /// What of `a` is not in `b`.
     fn difference(&self) -> Vec<Part> {
-        let mut left = self.a.clone();
-        for cut in &self.b {
-            let mut rest = Vec::with_capacity(left.len() + 1);
-            for part in left {
-                if !self.meet(&part, cut) {
-                    rest.push(part);
-                    continue;
-                }
-                // What ends where the cut begins has that value exactly when the cut does not.
-                let turned =
-                    |bound: &Bound| Bound { value: bound.value.clone(), inclusive: !bound.inclusive };
-                if compare_bounds(self.element, (&part.0, Side::Lower), (&cut.0, Side::Lower)).is_lt() {
-                    rest.push((part.0.clone(), turned(&cut.0)));
-                }
-                if compare_bounds(self.element, (&part.1, Side::Upper), (&cut.1, Side::Upper)).is_gt() {
-                    rest.push((turned(&cut.1), part.1.clone()));
-                }
+        // What ends where a cut begins has that value exactly when the cut does not.
+        let turned = |bound: &Bound| Bound { value: bound.value.clone(), inclusive: !bound.inclusive };
+        let mut left = vec![];
+        for part in &self.a {
+            let mut from = Some(part.0.clone());
+            for cut in self.meeting(&self.b, part) {
+                let is_before = |from: &Bound| {
+                    compare_bounds(self.element, (from, Side::Lower), (&cut.0, Side::Lower)).is_lt()
+                };
+                left.extend(from.filter(is_before).map(|from| (from, turned(&cut.0))));
+                let goes_on =
+                    compare_bounds(self.element, (&part.1, Side::Upper), (&cut.1, Side::Upper)).is_gt();
+                from = goes_on.then(|| turned(&cut.1));
             }
-            left = rest;
+            left.extend(from.map(|from| (from, part.1.clone())));
         }
         left
     }

@@ -78,7 +78,10 @@ impl Iterator for Matches<'_> {
 
     fn next(&mut self) -> Option<Self::Item> {
         let groups = match self.regex.find_at(self.text, self.next?) {
-            Err(error) => return Some(Err(error)),
+            Err(error) => {
+                self.next = None;
+                return Some(Err(error));
+            }
             Ok(groups) => groups,
         };
         let Some((groups, whole)) = groups.and_then(|g| g[0].map(|whole| (g, whole))) else {
@@ -115,9 +118,10 @@ fn at_least(args: &[Datum], at: usize, min: i32, name: &str, default: i32) -> Re
 }
 
 /// The groups of a match as an array, or the whole match without groups.
-fn as_array(text: &str, groups: &Groups) -> Datum {
+fn as_array(text: &str, groups: &Groups) -> Result<Datum> {
     let shown = if groups.len() > 1 { &groups[1..] } else { &groups[..] };
-    Datum::array(Oid::TEXT, shown.iter().map(|span| part(text, *span)).collect())
+    let _memory = memory::reserve(shown.iter().flatten().map(|(from, to)| to - from).sum())?;
+    Ok(Datum::array(Oid::TEXT, shown.iter().map(|span| part(text, *span)).collect()))
 }
 
 fn part(text: &str, span: Option<Span>) -> Datum {
@@ -148,7 +152,7 @@ pub(super) fn regexp_match(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Dat
     })?;
     let value = text(&args[0])?;
     let found = compile(cx, &args[1], flags)?.find_at(value, 0)?;
-    Ok(found.map_or(Datum::Null, |groups| as_array(value, &groups)))
+    found.map_or(Ok(Datum::Null), |groups| as_array(value, &groups))
 }
 
 pub(super) fn regexp_matches(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Rows> {
@@ -156,7 +160,7 @@ pub(super) fn regexp_matches(cx: &KernelContext<'_>, args: &[Datum]) -> Result<R
     let value = text(&args[0])?;
     let found = Matches::new(compile(cx, &args[1], options.flags)?, value, 0);
     let limit = if options.global { usize::MAX } else { 1 };
-    let rows = found.take(limit).map(|found| Ok(as_array(value, &found?.1))).collect::<Result<Vec<_>>>()?;
+    let rows = memory::collect(found.take(limit).map(|found| as_array(value, &found?.1)))?;
     Ok(super::set::rows(rows))
 }
 
@@ -191,8 +195,9 @@ fn count(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
 
 /// The n-th match from `start`; the span of a group, or of the whole for group 0.
 fn nth(regex: &Arc<Regex>, value: &str, start: i32, n: i32, group: i32) -> Result<Option<Span>> {
-    let mut found = Matches::new(regex.clone(), value, place(value, start));
-    let Some((whole, groups)) = found.nth(n as usize - 1).transpose()? else { return Ok(None) };
+    let mut found = (1..).zip(Matches::new(regex.clone(), value, place(value, start)));
+    let found = found.find(|(number, found)| *number == n || found.is_err());
+    let Some((whole, groups)) = found.map(|(_, found)| found).transpose()? else { return Ok(None) };
     // A pattern without groups counts as one.
     if group == 1 && groups.len() == 1 {
         return Ok(Some(whole));

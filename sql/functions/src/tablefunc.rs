@@ -8,6 +8,7 @@ use rand::RngExt;
 use rustc_hash::{FxHashMap, FxHashSet};
 use sql_types::types::{Datum, Record, TypeRef};
 use sql_types::{Oid, Result, SqlError, SqlState};
+use sql_types::{interrupt, memory};
 use std::sync::Arc;
 
 /// The rows of a query, each a record.
@@ -16,7 +17,10 @@ fn query(cx: &KernelContext<'_>, text: &str) -> Result<Vec<Arc<Record>>> {
         Datum::Record(row) => Ok(row),
         _ => Err(SqlError::internal("a query's row is no record")),
     };
-    cx.caller.query(text)?.into_iter().map(row).collect()
+    let rows = cx.caller.query(text)?;
+    // Their fields are printed.
+    rows.iter().try_for_each(|row| memory::reserve_output(row).map(drop))?;
+    rows.into_iter().map(row).collect()
 }
 
 fn shown(cx: &KernelContext<'_>, (ty, value): &(Oid, Datum)) -> Option<String> {
@@ -213,6 +217,9 @@ impl Tree {
             if !above.insert(key) {
                 return Err(SqlError::new(SqlState::INVALID_RECURSION, "infinite recursion detected"));
             }
+            interrupt::check(1 + level)?;
+            let _memory =
+                memory::reserve_growth(size_of_val(&found[..]) + 1, size_of::<Datum>() * found.capacity())?;
             found.push(self.row(cx, &branch, key, found.len())?);
             branch.push(key);
             if self.max_levels <= 0 || level < self.max_levels as usize {

@@ -14,7 +14,7 @@ use super::{KernelContext, Table};
 use bytes::Bytes;
 use sql_types::memory::{reserve, reserve_text};
 use sql_types::types::{Datum, order};
-use sql_types::{Oid, Result, SqlError, SqlState};
+use sql_types::{Oid, Result, SqlError, SqlState, interrupt};
 
 /// Maximum length of the result of a text function, PostgreSQL's 1 GB limit on a value.
 const MAX_BYTES: usize = 0x3fff_ffff;
@@ -154,12 +154,22 @@ pub(super) fn rpad2(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
 /// Cuts the given characters (blanks without a second argument) off the ends.
 fn trim(args: &[Datum], left: bool, right: bool) -> Result<Datum> {
     let value = text(&args[0])?;
-    let set: Vec<char> = match args.get(1) {
-        Some(set) => text(set)?.chars().collect(),
-        None => vec![' '],
-    };
-    let value = if left { value.trim_start_matches(&set[..]) } else { value };
-    Ok(Datum::text(if right { value.trim_end_matches(&set[..]) } else { value }))
+    let set = args.get(1).map_or(Ok(" "), text)?;
+    let is_cut = |c: char| interrupt::check(1 + set.len() / 16).map(|()| set.contains(c));
+    let mut rest = value;
+    while left
+        && let Some(first) = rest.chars().next()
+        && is_cut(first)?
+    {
+        rest = &rest[first.len_utf8()..];
+    }
+    while right
+        && let Some(last) = rest.chars().next_back()
+        && is_cut(last)?
+    {
+        rest = &rest[..rest.len() - last.len_utf8()];
+    }
+    Ok(Datum::text(rest))
 }
 
 fn replace(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
@@ -176,12 +186,15 @@ fn replace(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
 
 pub(super) fn translate(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let (value, from, to) = (text(&args[0])?, text(&args[1])?, text(&args[2])?);
+    let _memory =
+        reserve_text(value.len() * to.chars().map(char::len_utf8).max().unwrap_or(1) + 2 * to.len())?;
     let to: Vec<char> = to.chars().collect();
-    let map = |c: char| match from.chars().position(|f| f == c) {
-        Some(at) => to.get(at).copied(),
-        None => Some(c),
-    };
-    Ok(Datum::text(value.chars().filter_map(map).collect::<String>()))
+    let mut out = String::new();
+    for c in value.chars() {
+        interrupt::check(from.len())?;
+        out.extend(from.chars().position(|own| own == c).map_or(Some(c), |at| to.get(at).copied()));
+    }
+    Ok(Datum::text(out))
 }
 
 fn split_part(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
@@ -189,14 +202,12 @@ fn split_part(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     if field == 0 {
         return Err(invalid("field position must not be zero"));
     }
-    let parts: Vec<&str> = match (value, delimiter) {
-        ("", _) => Vec::new(),
-        (value, "") => vec![value],
-        _ => value.split(delimiter).collect(),
-    };
-    let at = if field > 0 { field as i64 - 1 } else { parts.len() as i64 + i64::from(field) };
-    let part = usize::try_from(at).ok().and_then(|at| parts.get(at)).copied().unwrap_or("");
-    Ok(Datum::text(part))
+    if delimiter.is_empty() {
+        return Ok(Datum::text(if matches!(field, 1 | -1) { value } else { "" }));
+    }
+    let at =
+        if field > 0 { field as i64 - 1 } else { value.split(delimiter).count() as i64 + i64::from(field) };
+    Ok(Datum::text(usize::try_from(at).ok().and_then(|at| value.split(delimiter).nth(at)).unwrap_or("")))
 }
 
 /// The first n characters; all but the last -n for a negative n.

@@ -24,6 +24,7 @@ use super::set::{Rows, SetTable, rows};
 use super::{KernelContext, Table};
 use dictionary::Lexized;
 use mapping::Mappings;
+use rustc_hash::FxHashSet;
 use search::Search;
 use sql_types::types::locale::Ctype;
 use sql_types::types::textsearch::query::{MAX_JOINED, datum, of, parse, too_deep};
@@ -31,7 +32,8 @@ use sql_types::types::textsearch::vector::MAX_WORD_LENGTH;
 use sql_types::types::textsearch::vector::{LAST_POSITION, weight_of};
 use sql_types::types::textsearch::{Lexeme, Position, Query, Vector};
 use sql_types::types::{Datum, TypeRef, order};
-use sql_types::{Oid, Result, SqlError, SqlState};
+use sql_types::{Oid, Result, SqlError, SqlState, interrupt, memory};
+use std::cell::Cell;
 
 /// How words become what is searched for.
 pub(super) struct Config {
@@ -40,6 +42,8 @@ pub(super) struct Config {
     /// Those of a user-defined configuration, which has no language.
     mappings: Option<Mappings>,
     ctype: Ctype,
+    /// How many words were too long, since `report_long_words` last told the client.
+    long_words: Cell<usize>,
 }
 
 impl Config {
@@ -47,7 +51,12 @@ impl Config {
     fn of(cx: &KernelContext<'_>, given: Option<&Datum>) -> Result<Config> {
         let given = given.cloned().map_or_else(|| current_config(cx), Ok)?;
         if let mappings @ Some(_) = Mappings::of(cx.caller, super::args::oid(&given)?)? {
-            return Ok(Config { language: None, mappings, ctype: cx.caller.ctype() });
+            return Ok(Config {
+                language: None,
+                mappings,
+                ctype: cx.caller.ctype(),
+                long_words: Cell::new(0),
+            });
         }
         let name = cx.io().to_text(Oid::REGCONFIG, &given).unwrap_or_default();
         let name = name.strip_prefix("pg_catalog.").unwrap_or(&name);
@@ -57,15 +66,25 @@ impl Config {
 
     fn named(name: &str, ctype: Ctype) -> Option<Config> {
         let language = if name == "simple" { None } else { Some(stem::Language::named(name)?) };
-        Some(Config { language, mappings: None, ctype })
+        Some(Config { language, mappings: None, ctype, long_words: Cell::new(0) })
     }
 
     /// The tokens of a text that take a position.
-    fn tokens<'t>(&self, text: &'t str) -> Vec<document::Token<'t>> {
-        let Some(mappings) = &self.mappings else { return document::tokens(text, self.ctype) };
-        let mut tokens = document::all_tokens(text, self.ctype);
-        tokens.retain(|token| token.text.len() <= MAX_WORD_LENGTH && mappings.recognizes(token, self.ctype));
-        tokens
+    fn tokens<'t>(&self, text: &'t str) -> Result<Vec<document::Token<'t>>> {
+        let mut tokens = document::all_tokens(text, self.ctype)?;
+        self.long_words
+            .update(|count| count + tokens.extract_if(.., |it| it.text.len() > MAX_WORD_LENGTH).count());
+        tokens.retain(|token| match &self.mappings {
+            Some(mappings) => mappings.recognizes(token, self.ctype),
+            None => token.class.counts(),
+        });
+        Ok(tokens)
+    }
+
+    /// Sends a notice for each word that `tokens` has left out because of its length.
+    fn report_long_words(&self, cx: &KernelContext<'_>) {
+        (0..self.long_words.take())
+            .for_each(|_| cx.caller.notice("word is too long to be indexed".to_owned()));
     }
 
     /// A word as it is searched for; `None` for a stop word.
@@ -97,30 +116,32 @@ fn configured<'a>(cx: &KernelContext<'_>, args: &'a [Datum]) -> Result<(Config, 
 }
 
 /// A text's words with their positions after `before`, and the last position; stop words count as positions.
-fn words_of(config: &Config, value: &str, before: usize) -> (Vec<Lexeme>, usize) {
-    let tokens = config.tokens(value);
+fn words_of(config: &Config, value: &str, before: usize) -> Result<(Vec<Lexeme>, usize)> {
+    let tokens = config.tokens(value)?;
     let last = before + tokens.len();
     let words = tokens.into_iter().enumerate().filter_map(|(at, token)| {
         let at = (before + at + 1).min(LAST_POSITION.into()) as u16;
         Some(Lexeme { word: config.lexeme(&token)?, positions: vec![Position { at, weight: 0 }] })
     });
-    (words.collect(), last)
+    Ok((memory::collect(words.map(Ok))?, last))
 }
 
-fn vector_of(config: &Config, value: &str) -> Vector {
-    Vector::new(words_of(config, value, 0).0)
+fn vector_of(config: &Config, value: &str) -> Result<Vector> {
+    Ok(Vector::new(words_of(config, value, 0)?.0))
 }
 
 fn to_vector(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let (config, value) = configured(cx, args)?;
-    Ok(vector_of(&config, value).datum())
+    let vector = vector_of(&config, value)?;
+    config.report_long_words(cx);
+    Ok(vector.datum())
 }
 
 /// The words of a text joined by an operator; a phrase's distance counts the stop words between.
 fn joined(config: &Config, value: &str, prefix: bool, weights: u8, phrase: bool) -> Result<Option<Query>> {
     let mut all: Option<(Query, usize)> = None;
     let mut count = 0;
-    for (at, token) in config.tokens(value).iter().enumerate() {
+    for (at, token) in config.tokens(value)?.iter().enumerate() {
         let Some(word) = config.lexeme(token) else { continue };
         count += 1;
         if count > MAX_JOINED {
@@ -141,16 +162,17 @@ fn joined(config: &Config, value: &str, prefix: bool, weights: u8, phrase: bool)
 fn to_query(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let (config, value) = configured(cx, args)?;
     let mut reading = |word: &str, prefix, weights| joined(&config, word, prefix, weights, true);
-    Ok(finished(cx, value, parse(value, &mut reading)?))
+    Ok(finished(cx, &config, value, parse(value, &mut reading)?))
 }
 
 fn of_words(cx: &KernelContext<'_>, args: &[Datum], is_phrase: bool) -> Result<Datum> {
     let (config, value) = configured(cx, args)?;
-    Ok(finished(cx, value, joined(&config, value, false, 0, is_phrase)?))
+    Ok(finished(cx, &config, value, joined(&config, value, false, 0, is_phrase)?))
 }
 
 /// An empty query comes with a notice.
-fn finished(cx: &KernelContext<'_>, text: &str, query: Option<Query>) -> Datum {
+fn finished(cx: &KernelContext<'_>, config: &Config, text: &str, query: Option<Query>) -> Datum {
+    config.report_long_words(cx);
     if query.is_none() {
         cx.caller.notice(match text {
             "" => "text-search query doesn't contain lexemes: \"\"".to_owned(),
@@ -181,7 +203,7 @@ fn websearch(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
             }
         };
         if part.is_empty() && after.is_empty() {
-            return Ok(finished(cx, value, or(all, group)));
+            return Ok(finished(cx, &config, value, or(all, group)));
         }
         let plain = !rest.starts_with('"');
         rest = after;
@@ -238,6 +260,7 @@ fn set_weight(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
         _ => error,
     })?;
     for lexeme in &mut vector.0 {
+        interrupt::check(only.as_ref().map_or(1, |only| only.items.len()))?;
         let wanted = only.as_ref().is_none_or(|only| {
             only.items.iter().any(|word| matches!(word, Datum::Text(word) if word.as_str() == lexeme.word))
         });
@@ -256,14 +279,14 @@ fn strip(args: &[Datum]) -> Result<Datum> {
 
 fn delete(args: &[Datum]) -> Result<Datum> {
     let mut vector = Vector::of(&args[0])?;
-    let words = match &args[1] {
+    let words: FxHashSet<String> = match &args[1] {
         Datum::Array(words) => words
             .items
             .iter()
             .filter(|w| !w.is_null())
             .map(|w| text(w).map(str::to_owned))
             .collect::<Result<_>>()?,
-        word => vec![text(word)?.to_owned()],
+        word => FxHashSet::from_iter([text(word)?.to_owned()]),
     };
     vector.0.retain(|lexeme| !words.contains(&lexeme.word));
     Ok(vector.datum())
@@ -284,7 +307,7 @@ fn filter(args: &[Datum]) -> Result<Datum> {
             super::args::invalid(format!("unrecognized weight: \"{shown}{quote}"))
         }),
     });
-    let weights = weights.collect::<Result<Vec<_>>>()?;
+    let weights = weights.collect::<Result<FxHashSet<_>>>()?;
     for lexeme in &mut vector.0 {
         lexeme.positions.retain(|position| weights.contains(&position.weight));
     }
@@ -371,18 +394,19 @@ fn tree(args: &[Datum]) -> Result<Datum> {
 
 fn matches(vector: &Datum, query: &Datum) -> Result<Datum> {
     let Some(search) = &*Search::of(query)? else { return Ok(Datum::Bool(false)) };
-    Ok(Datum::Bool(matching::matches(&search.lexemes(vector, 0)?, &search.query)))
+    Ok(Datum::Bool(matching::matches(&search.lexemes(vector, 0)?, &search.query)?))
 }
 
 /// `text @@ tsquery` and `text @@ text`, in the default configuration.
 fn text_matches(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let config = Config::of(cx, None)?;
-    let vector = vector_of(&config, text(&args[0])?);
+    let vector = vector_of(&config, text(&args[0])?)?;
     let query = match cx.arg_type(1) {
         Oid::TSQUERY => of(&args[1])?,
         _ => joined(&config, text(&args[1])?, false, 0, false)?,
     };
-    Ok(Datum::Bool(query.is_some_and(|query| matching::matches(&vector, &query))))
+    config.report_long_words(cx);
+    query.map_or(Ok(false), |query| matching::matches(&vector, &query)).map(Datum::Bool)
 }
 
 fn unnest(args: &[Datum]) -> Result<Rows> {
@@ -511,7 +535,7 @@ mod tests {
             ),
             (Config::named("simple", Ctype::Ascii).unwrap(), "a a b the", "'a':1,2 'b':3 'the':4"),
         ] {
-            assert_eq!(vector_of(&config, text).to_string(), expected);
+            assert_eq!(vector_of(&config, text).unwrap().to_string(), expected);
         }
         let phrase =
             joined(&Config::named("english", Ctype::Ascii).unwrap(), "the fat a cats", false, 0, true)

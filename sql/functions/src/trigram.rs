@@ -7,7 +7,7 @@ use super::args::{float4, invalid, text};
 use super::{Caller, KernelContext, Table};
 use sql_types::types::locale::Ctype;
 use sql_types::types::{ArrayValue, Datum};
-use sql_types::{Oid, Result, SqlError, SqlState};
+use sql_types::{Oid, Result, SqlError, SqlState, interrupt, memory};
 use std::sync::Arc;
 
 pub type Trigram = [u8; 3];
@@ -52,6 +52,12 @@ fn in_order(value: &str, ctype: Ctype) -> Vec<(Trigram, bool, bool)> {
 }
 
 /// Has the order of the bytes, and compares faster.
+/// Reserves the memory for the trigrams of some texts.
+fn reserve(texts: &[Datum]) -> Result<memory::Reservation> {
+    const BYTES_PER_CHARACTER: usize = 20;
+    memory::reserve(BYTES_PER_CHARACTER * texts.iter().map(memory::bytes_of).sum::<usize>())
+}
+
 fn as_number(&[a, b, c]: &Trigram) -> u32 {
     u32::from_be_bytes([0, a, b, c])
 }
@@ -107,7 +113,7 @@ fn share(shared: usize, one: usize, other: usize) -> f32 {
 }
 
 fn similarity(cx: &KernelContext<'_>, args: &[Datum]) -> Result<f32> {
-    let ctype = cx.caller.ctype();
+    let (ctype, _memory) = (cx.caller.ctype(), reserve(args)?);
     let (one, other) = (different(text(&args[0])?, ctype), different(text(&args[1])?, ctype));
     if one.is_empty() || other.is_empty() {
         return Ok(0.0);
@@ -159,6 +165,7 @@ fn word_similarity(word: &str, text: &str, extent: Extent, ctype: Ctype) -> Resu
             continue;
         }
         let now = window.get_or_insert(Window { from: at, different: 1, shared: 1 });
+        interrupt::check(at - now.from)?;
         steps += at - now.from;
         if steps > MAX_STEPS {
             let message = "the text is too long to look for a similar part of it";
@@ -228,6 +235,7 @@ fn show_trigrams(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
         true => Datum::text(String::from_utf8_lossy(&trigram)),
         false => Datum::text(format!("0x{a:02x}{b:02x}{c:02x}")),
     };
+    let _memory = reserve(args)?;
     let mut trigrams = different(text(&args[0])?, cx.caller.ctype());
     // PostgreSQL compares signed bytes.
     trigrams.sort_by_key(|trigram| trigram.map(u8::cast_signed));
@@ -239,6 +247,7 @@ fn show_trigrams(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
 fn of_word(cx: &KernelContext<'_>, args: &[Datum], extent: Extent, swapped: bool) -> Result<f32> {
     let (one, other) = (text(&args[0])?, text(&args[1])?);
     let (word, text) = if swapped { (other, one) } else { (one, other) };
+    let _memory = reserve(args)?;
     word_similarity(word, text, extent, cx.caller.ctype())
 }
 

@@ -93,7 +93,7 @@ fn shown(cx: &KernelContext<'_>, ty: Oid, value: &Datum, escapes: bool) -> Resul
         (Oid::BYTEA, Datum::Bytes(bytes)) => binary(bytes, cx.fmt.xml_binary),
         (Oid::XML, value) => printed(text(value)?).into_owned(),
         _ => {
-            let shown = cx.io().to_text(ty, value).unwrap_or_default();
+            let shown = cx.io().try_to_text(ty, value)?.unwrap_or_default();
             if escapes { escaped(&shown) } else { shown }
         }
     })

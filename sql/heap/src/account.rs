@@ -2,6 +2,7 @@
 
 use crate::allocator::INTERVAL;
 use std::cell::Cell;
+use std::error::Error;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicU8, AtomicU32, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -15,8 +16,29 @@ const CANCELLED: u8 = 1;
 const HAS_GROWN: u8 = 2;
 
 thread_local! {
-    /// This points into a `Charged` that is being polled, or is null.
-    static CURRENT: Cell<*const Arc<Account>> = const { Cell::new(std::ptr::null()) };
+    /// This points at the statement of an `Entered`, or is null.
+    static CURRENT: Cell<*const Statement> = const { Cell::new(std::ptr::null()) };
+}
+
+/// Decides whether a statement may go on. It knows the reasons to stop that this crate does not, such as a timeout.
+pub trait Supervisor: Send + Sync {
+    /// Returns the error that ends the statement, if it has to end.
+    fn supervise(&self) -> Result<(), Box<dyn Error>>;
+}
+
+/// What a thread knows of the statement that it works for.
+#[derive(Clone)]
+pub struct Statement {
+    pub account: Arc<Account>,
+    pub supervisor: Option<Arc<dyn Supervisor>>,
+}
+
+impl Statement {
+    /// Does some work for the statement on this thread.
+    pub fn enter<T>(&self, work: impl FnOnce() -> T) -> T {
+        let _entered = Entered(CURRENT.replace(self));
+        work()
+    }
 }
 
 /// The memory of one statement at a time.
@@ -100,23 +122,30 @@ impl Account {
     }
 }
 
-fn with_current<T>(read: impl FnOnce(&Arc<Account>) -> T) -> Option<T> {
-    // SAFETY: `Entered` withdraws the pointer before the poll that has set it returns.
+fn with_current<T>(read: impl FnOnce(&Statement) -> T) -> Option<T> {
+    // SAFETY: `Entered` withdraws the pointer before the call that has set it returns.
     unsafe { CURRENT.get().as_ref() }.map(read)
 }
 
 /// Returns the account of the statement that this thread works for.
 pub fn current() -> Option<Arc<Account>> {
-    with_current(Arc::clone)
+    with_current(|statement| statement.account.clone())
 }
 
 /// Returns whether the statement that this thread works for has been cancelled.
 pub fn is_cancelled() -> bool {
-    with_current(|account| account.is_cancelled()).unwrap_or(false)
+    with_current(|statement| statement.account.is_cancelled()).unwrap_or(false)
 }
 
-/// Restores the thread's previous account when it is dropped.
-struct Entered(*const Arc<Account>);
+/// Asks the supervisor of the statement that this thread works for.
+pub fn supervise() -> Result<(), Box<dyn Error>> {
+    with_current(|statement| statement.supervisor.as_ref().map(|it| it.supervise()))
+        .flatten()
+        .unwrap_or(Ok(()))
+}
+
+/// Restores the thread's previous statement when it is dropped.
+struct Entered(*const Statement);
 
 impl Drop for Entered {
     fn drop(&mut self) {
@@ -124,20 +153,20 @@ impl Drop for Entered {
     }
 }
 
-/// A future whose allocations count for an account.
+/// A future that works for a statement: its allocations count for that one's account.
 pub struct Charged<F> {
-    account: Option<Arc<Account>>,
+    statement: Option<Statement>,
     work: F,
 }
 
 impl<F> Charged<F> {
-    pub fn new(account: Arc<Account>, work: F) -> Charged<F> {
-        Charged { account: Some(account), work }
+    pub fn new(statement: Statement, work: F) -> Charged<F> {
+        Charged { statement: Some(statement), work }
     }
 
-    /// Charges the account of the calling thread, if it has one.
+    /// Works for the statement of the calling thread, if it has one.
     pub fn inherited(work: F) -> Charged<F> {
-        Charged { account: current(), work }
+        Charged { statement: with_current(Statement::clone), work }
     }
 }
 
@@ -148,12 +177,12 @@ impl<F: Future> Future for Charged<F> {
     #[inline(never)]
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<F::Output> {
         // SAFETY: `work` is pinned with the whole, which never moves it and has no destructor of its own.
-        let (account, work) = unsafe {
+        let (statement, work) = unsafe {
             let this = self.get_unchecked_mut();
-            (&this.account, Pin::new_unchecked(&mut this.work))
+            (&this.statement, Pin::new_unchecked(&mut this.work))
         };
-        let Some(account) = account else { return work.poll(cx) };
-        let _entered = Entered(CURRENT.replace(account));
+        let Some(statement @ Statement { account, .. }) = statement else { return work.poll(cx) };
+        let _entered = Entered(CURRENT.replace(statement));
         let polled = work.poll(cx);
         if polled.is_pending() && account.bytes() >= crate::limit::LARGE {
             *account.waker.lock().unwrap_or_else(PoisonError::into_inner) = Some(cx.waker().clone());

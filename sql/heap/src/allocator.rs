@@ -215,13 +215,14 @@ unsafe impl GlobalAlloc for Sampling {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Charged;
+    use crate::{Charged, Statement};
     use std::hint::black_box;
     use std::pin::pin;
     use std::task::{Context, Poll, Waker};
 
     fn charged<T>(account: &Arc<Account>, work: impl FnOnce() -> T) -> T {
-        let work = pin!(Charged::new(account.clone(), async { black_box(work()) }));
+        let statement = Statement { account: account.clone(), supervisor: None };
+        let work = pin!(Charged::new(statement, async { black_box(work()) }));
         let Poll::Ready(result) = work.poll(&mut Context::from_waker(Waker::noop())) else { unreachable!() };
         result
     }

@@ -177,6 +177,7 @@ impl Encoder<'_> {
             if i > 0 {
                 self.out.bytes.push(format.delimiter);
             }
+            let _memory = crate::memory::reserve_nested_output(value)?;
             match value {
                 Datum::Null => self.out.bytes.extend_from_slice(&format.null),
                 value => self.text_value(value, column, format, row.len() == 1),

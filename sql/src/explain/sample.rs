@@ -63,7 +63,7 @@ pub(super) fn of_targets(
 fn shown(rows: &[Vec<Datum>], columns: Vec<Column>, cx: &ExecContext<'_>) -> Sample {
     let call = cx.call();
     let text = |row: &[Datum], (_, place, ty): &Column| {
-        Some(bounded_name(&call.io().to_text(*ty, row.get(*place)?)?))
+        Some(bounded_name(&call.io().try_to_text(*ty, row.get(*place)?).ok()??))
     };
     let rows = rows.iter().map(|row| columns.iter().map(|column| text(row, column)).collect()).collect();
     Sample { columns: columns.into_iter().map(|(name, ..)| name).collect(), rows }

@@ -239,6 +239,7 @@ impl Writer<'_> {
             if is_binary {
                 io.send_checked(column.base.oid, value, data)?;
             } else {
+                let _memory = crate::memory::reserve_nested_output(value)?;
                 io.output(column.base.oid, value, data);
                 self.info.format.client_encoding.encode_tail(data, start)?;
             }

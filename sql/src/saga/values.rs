@@ -65,6 +65,7 @@ impl<'a> Values<'a> {
         }
         let mut all = vec![];
         for ((from, value), (_, to)) in fields.iter().zip(params) {
+            let _memory = crate::memory::reserve_nested_output(value)?;
             let value = self.read(*to, Some(&self.written(*from, value)))?;
             all.push(self.written(*to, &value));
         }

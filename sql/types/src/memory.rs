@@ -1,9 +1,11 @@
-//! The size of values, and the memory limit of the process (`sql_heap`) as errors.
+//! The size of values, and the memory limit of the process (`sql_heap`) as errors. `text_size` estimates the text of a value.
+
+mod text_size;
 
 use crate::types::Datum;
-use crate::{Result, SqlError, SqlState};
+use crate::{Result, SqlError, SqlState, interrupt};
 
-pub use sql_heap::{Account, Charged, Reservation, trim_thread};
+pub use sql_heap::{Account, Charged, Reservation, Statement, Supervisor, trim_thread};
 
 /// Estimates what a value takes, with what it points at.
 #[inline]
@@ -49,7 +51,40 @@ pub fn reserve_text(bytes: usize) -> Result<Reservation> {
 
 /// Reserves memory for the text of a value. The items of an array may share their memory, and their texts do not.
 pub fn reserve_output(value: &Datum) -> Result<Reservation> {
-    reserve_text(bytes_of(value))
+    reserve_text(text_size::of(value)?)
+}
+
+/// As `reserve_output`, for an array, a row or a range, whose text can be larger than the value by any factor.
+#[inline]
+pub fn reserve_nested_output(value: &Datum) -> Result<Reservation> {
+    if text_size::is_nested(value) { reserve_output(value) } else { reserve(0) }
+}
+
+/// Fails with 53200 if a row of these fields would not fit with a copy of each row inside it. Fields share their memory, so
+/// `ROW(x, x)` could otherwise double at no cost what printing, comparing or storing the value has to visit.
+#[inline]
+pub fn check_row(fields: &[Datum]) -> Result<()> {
+    if fields.iter().any(has_rows) { check_nested_row(fields) } else { Ok(()) }
+}
+
+fn has_rows(value: &Datum) -> bool {
+    match value {
+        Datum::Array(array) => matches!(array.items.iter().find(|it| !it.is_null()), Some(Datum::Record(_))),
+        other => matches!(other, Datum::Record(_)),
+    }
+}
+
+fn check_nested_row(fields: &[Datum]) -> Result<()> {
+    let (mut open, mut bytes) = (Vec::from_iter(fields), 0);
+    while let Some(value) = open.pop() {
+        interrupt::check(1)?;
+        match value {
+            Datum::Record(row) => open.extend(row.iter().map(|(_, field)| field)),
+            Datum::Array(array) if has_rows(value) => open.extend(&array.items),
+            other => bytes += bytes_of(other),
+        }
+    }
+    reserve(bytes).map(drop)
 }
 
 /// Reserves the memory that a buffer takes when it is filled to `length`: it moves once that exceeds its capacity.
@@ -83,6 +118,7 @@ pub fn collect<T>(items: impl Iterator<Item = Result<T>>) -> Result<Vec<T>> {
             drop(reservation.take());
             reservation = Some(reserve(2 * size_of_val(all.as_slice()))?);
         }
+        interrupt::check(1)?;
         check()?;
         all.push(item?);
     }

@@ -19,7 +19,7 @@ mod tree;
 pub use alphabet::Alphabet;
 pub use substrings::Substrings;
 
-use crate::{Result, SqlError, SqlState};
+use crate::{Result, SqlError, SqlState, interrupt};
 use flat::Flat;
 use std::cell::RefCell;
 use std::sync::Arc;
@@ -27,6 +27,10 @@ use tree::Node;
 
 /// Compiled patterns cached by a thread.
 const CACHE_SIZE: usize = 32;
+/// A pattern of a larger `Node::size` is left to `matcher`: the crate takes hundreds of bytes for each, and then refuses it.
+const MAX_TRANSLATED_SIZE: usize = 200_000;
+/// The crate keeps the positions of all groups for each state. This bounds that table to about 64 MB.
+const MAX_CAPTURE_STATES: usize = 2 << 20;
 
 /// Options of a pattern.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -117,16 +121,22 @@ impl Regex {
 
     fn build(pattern: &str, flags: Flags) -> Result<Regex> {
         let (root, groups) = parse::parse(pattern, flags)?;
+        // Only back references need the crate's groups.
+        let captures = root.has_back_reference();
+        if captures && root.states().saturating_mul(groups) > MAX_CAPTURE_STATES {
+            return Err(invalid("regular expression is too complex"));
+        }
+        let is_small = root.size() <= MAX_TRANSLATED_SIZE;
         let translated = |node: &Node| {
             let mut text = String::new();
-            node.write(&mut text);
+            is_small.then(|| node.write(captures, &mut text))?;
             fancy_regex::Regex::new(&text).ok()
         };
         let search = translated(&root);
-        if search.is_none() && root.has_back_reference() {
+        if search.is_none() && captures {
             return Err(SqlError::not_built("this regular expression with a back reference"));
         }
-        let prefilter = (root.looks_around() && !root.has_back_reference())
+        let prefilter = (is_small && root.looks_around() && !captures)
             .then(|| translated(&root.clone().without_lookaround()))
             .flatten();
         Ok(Regex { flat: Flat::new(&root), root, search, prefilter, groups })
@@ -151,6 +161,8 @@ impl Regex {
 
     /// As `find_at`, into a list that serves many calls; whether there is a match.
     pub fn find_into(&self, text: &str, from: usize, groups: &mut Vec<Option<Span>>) -> Result<bool> {
+        // A search may read the whole rest of the text, however early its match is.
+        interrupt::check(1 + self.groups + text.len().saturating_sub(from) / 64)?;
         if self.flat.is_none() && self.root.has_back_reference() {
             return Ok(self.find_by_crate(text, from)?.map(|found| *groups = found).is_some());
         }
@@ -164,19 +176,23 @@ impl Regex {
             None => &mut (from..=text.len()).filter(|at| text.is_char_boundary(*at)),
         };
         for start in starts {
-            if self.matches_at(text, start, groups) {
+            if self.matches_at(text, start, groups)? {
                 return Ok(true);
             }
         }
         Ok(false)
     }
 
-    fn matches_at(&self, text: &str, start: usize, groups: &mut Vec<Option<Span>>) -> bool {
+    fn matches_at(&self, text: &str, start: usize, groups: &mut Vec<Option<Span>>) -> Result<bool> {
         groups.clear();
         groups.resize(self.groups + 1, None);
-        self.flat.as_ref().and_then(|flat| flat.run(text, start, groups)).unwrap_or_else(|| {
-            matcher::run(&self.root, self.groups, text, start).map(|found| *groups = found).is_some()
-        })
+        interrupt::check(1 + self.groups)?;
+        match self.flat.as_ref().and_then(|flat| flat.run(text, start, groups)) {
+            Some(matches) => Ok(matches),
+            None => {
+                Ok(matcher::run(&self.root, self.groups, text, start)?.map(|found| *groups = found).is_some())
+            }
+        }
     }
 
     /// Back references need the groups while they match: the crate has them, with its own preference. Where the two preferences

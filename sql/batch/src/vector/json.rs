@@ -11,7 +11,7 @@ use std::sync::Arc;
 pub(super) const SAFE: &[Line] = &[
     ("jsonb_contains", |input| {
         let operand = Value::of(input.constant_bytes(1)?);
-        tested(input, |value| Some(jsonb::contains(value, operand)))
+        tested(input, |value| jsonb::contains(value, operand).ok())
     }),
     ("jsonb_exists", |input| {
         let key = input.constant_text(1)?.as_bytes();

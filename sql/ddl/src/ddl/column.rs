@@ -51,7 +51,7 @@ pub(super) fn neutral_text(cx: &ExecContext<'_>, ty: TypeRef, value: &Datum) -> 
     if value.is_null() {
         return Ok(None);
     }
-    let mut out = vec![];
+    let (_memory, mut out) = (sql_types::memory::reserve_nested_output(value)?, vec![]);
     let io = types::Io { fmt: &Default::default(), lookup: cx.txn.catalog().snapshot(), now: None };
     io.output(io.base_of(ty.oid), value, &mut out);
     String::from_utf8(out).map(Some).map_err(|_| SqlError::internal("value with invalid text"))

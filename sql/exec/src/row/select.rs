@@ -449,6 +449,9 @@ pub(crate) fn row_text(values: impl Iterator<Item = (Oid, Datum)>, eval: &EvalCo
         .map(|(ty, value)| match value {
             Datum::Null => "null".to_owned(),
             value => {
+                let Ok(_memory) = sql_types::memory::reserve_nested_output(&value) else {
+                    return "...".to_owned();
+                };
                 let mut text = vec![];
                 types::output(ty, &value, eval.call.fmt, &mut text);
                 String::from_utf8_lossy(&text).into_owned()

@@ -5,8 +5,8 @@ use super::{
     less, on_segment, on_side, orientation, polygon_of, same, shape,
 };
 use crate::{KernelContext, Table};
-use sql_types::Result;
 use sql_types::types::Datum;
+use sql_types::{Result, interrupt};
 use std::cmp::Ordering;
 
 /// Its centre and its radius.
@@ -39,22 +39,25 @@ fn segments_meet((a, b): (Point, Point), (c, d): (Point, Point)) -> bool {
         || on_segment(c, a, b)
 }
 
-fn polygons_overlap(a: &[Point], b: &[Point]) -> bool {
+fn polygons_overlap(a: &[Point], b: &[Point]) -> Result<bool> {
     let begins_in =
         |inner: &[Point], outer: &[Point]| inner.first().is_some_and(|first| inside(*first, outer));
-    boxes_overlap(bounding_corners(a), bounding_corners(b))
+    Ok(boxes_overlap(bounding_corners(a), bounding_corners(b))
         && (begins_in(a, b)
             || begins_in(b, a)
-            || sides(a).any(|one| sides(b).any(|other| segments_meet(one, other))))
+            || interrupt::any(sides(a), b.len(), |one| sides(b).any(|other| segments_meet(one, other)))?))
 }
 
-fn polygon_contains(outer: &[Point], inner: &[Point]) -> bool {
-    box_contains(bounding_corners(outer), bounding_corners(inner))
-        && sides(inner).all(|side| contains_segment(outer, side))
+fn polygon_contains(outer: &[Point], inner: &[Point]) -> Result<bool> {
+    let mut is_inside = box_contains(bounding_corners(outer), bounding_corners(inner));
+    for side in sides(inner) {
+        is_inside = is_inside && contains_segment(outer, side)?;
+    }
+    Ok(is_inside)
 }
 
 /// The border cuts a segment into pieces, each of which lies inside or outside as a whole.
-fn contains_segment(polygon: &[Point], (a, b): (Point, Point)) -> bool {
+fn contains_segment(polygon: &[Point], (a, b): (Point, Point)) -> Result<bool> {
     let cut = |(c, d): (Point, Point)| match on_side(c, a, b) {
         true => distance(a, c) / distance(a, b),
         false if orientation(a, b, c) * orientation(a, b, d) > 0.0 => 0.0,
@@ -63,9 +66,9 @@ fn contains_segment(polygon: &[Point], (a, b): (Point, Point)) -> bool {
     let mut cuts: Vec<f64> =
         sides(polygon).map(cut).filter(|at| 0.0 < *at && *at < 1.0).chain([0.0, 1.0]).collect();
     cuts.sort_unstable_by(f64::total_cmp);
-    let mut middles = cuts.windows(2).map(|piece| (piece[0] + piece[1]) / 2.0);
-    inside(a, polygon)
-        && middles.all(|at| inside(Point { x: a.x + at * (b.x - a.x), y: a.y + at * (b.y - a.y) }, polygon))
+    let middles = cuts.windows(2).map(|piece| (piece[0] + piece[1]) / 2.0);
+    let is_inside = |at: f64| inside(Point { x: a.x + at * (b.x - a.x), y: a.y + at * (b.y - a.y) }, polygon);
+    Ok(inside(a, polygon) && interrupt::all(middles, polygon.len(), is_inside)?)
 }
 
 fn is_same_circle((a, r): Circle, (b, s): Circle) -> bool {
@@ -73,11 +76,13 @@ fn is_same_circle((a, r): Circle, (b, s): Circle) -> bool {
 }
 
 /// Whether two polygons have the same corners, from any start and in either direction.
-fn is_same_polygon(a: &[Point], b: &[Point]) -> bool {
+fn is_same_polygon(a: &[Point], b: &[Point]) -> Result<bool> {
     let is_same = |(p, q): (&Point, &Point)| same(p.x, q.x) && same(p.y, q.y);
-    let mut rotations = (0..b.len()).map(|start| b[start..].iter().chain(&b[..start]));
-    a.len() == b.len()
-        && rotations.any(|b| a.iter().zip(b.clone()).all(is_same) || a.iter().zip(b.rev()).all(is_same))
+    let rotations = (0..b.len()).map(|start| b[start..].iter().chain(&b[..start]));
+    Ok(a.len() == b.len()
+        && interrupt::any(rotations, a.len(), |b| {
+            a.iter().zip(b.clone()).all(is_same) || a.iter().zip(b.rev()).all(is_same)
+        })?)
 }
 
 /// Paths are ordered by their number of points.
@@ -114,9 +119,8 @@ fn segments_cross(one: (Point, Point), other: (Point, Point)) -> bool {
 
 fn intersect(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let others = segments(cx, args, 1)?;
-    Ok(Datum::Bool(
-        segments(cx, args, 0)?.into_iter().any(|one| others.iter().any(|other| segments_cross(one, *other))),
-    ))
+    let crosses = |one| others.iter().any(|other| segments_cross(one, *other));
+    interrupt::any(segments(cx, args, 0)?, others.len(), crosses).map(Datum::Bool)
 }
 
 pub(crate) const TABLE: Table = &[
@@ -140,15 +144,15 @@ pub(crate) const TABLE: Table = &[
         Ok(Shape::Circle(centre(high, low), distance(centre(high, low), high)).datum())
     }),
     ("poly_same", |cx, args| {
-        Ok(Datum::Bool(is_same_polygon(&polygon_of(cx, args, 0)?, &polygon_of(cx, args, 1)?)))
+        Ok(Datum::Bool(is_same_polygon(&polygon_of(cx, args, 0)?, &polygon_of(cx, args, 1)?)?))
     }),
     ("poly_contain", |cx, args| {
-        Ok(Datum::Bool(polygon_contains(&polygon_of(cx, args, 0)?, &polygon_of(cx, args, 1)?)))
+        Ok(Datum::Bool(polygon_contains(&polygon_of(cx, args, 0)?, &polygon_of(cx, args, 1)?)?))
     }),
     ("poly_contained", |cx, args| {
-        Ok(Datum::Bool(polygon_contains(&polygon_of(cx, args, 1)?, &polygon_of(cx, args, 0)?)))
+        Ok(Datum::Bool(polygon_contains(&polygon_of(cx, args, 1)?, &polygon_of(cx, args, 0)?)?))
     }),
     ("poly_overlap", |cx, args| {
-        Ok(Datum::Bool(polygons_overlap(&polygon_of(cx, args, 0)?, &polygon_of(cx, args, 1)?)))
+        Ok(Datum::Bool(polygons_overlap(&polygon_of(cx, args, 0)?, &polygon_of(cx, args, 1)?)?))
     }),
 ];

@@ -2,10 +2,10 @@
 
 use crate::Table;
 use crate::args::{array, bytes, int4, invalid, text};
-use sql_types::Result;
 use sql_types::types::json::{self, Json, Parts};
 use sql_types::types::jsonb::{self, Value};
 use sql_types::types::{ArrayValue, Datum};
+use sql_types::{Result, interrupt};
 
 /// An array's element from the start, or from the end for a negative number.
 fn element<T>(items: &[T], at: i32) -> Option<&T> {
@@ -124,18 +124,22 @@ pub(super) const TABLE: Table = &[
     ("json_array_element_text", |_, args| json_text(json_element(text(&args[0])?, int4(&args[1])?)?)),
     ("json_extract_path", |_, args| Ok(json_datum(json_path(text(&args[0])?, &*array(&args[1])?)?))),
     ("json_extract_path_text", |_, args| json_text(json_path(text(&args[0])?, &*array(&args[1])?)?)),
-    ("jsonb_contains", |_, args| Ok(Datum::Bool(jsonb::contains(stored(&args[0])?, stored(&args[1])?)))),
-    ("jsonb_contained", |_, args| Ok(Datum::Bool(jsonb::contains(stored(&args[1])?, stored(&args[0])?)))),
+    ("jsonb_contains", |_, args| Ok(Datum::Bool(jsonb::contains(stored(&args[0])?, stored(&args[1])?)?))),
+    ("jsonb_contained", |_, args| Ok(Datum::Bool(jsonb::contains(stored(&args[1])?, stored(&args[0])?)?))),
     ("jsonb_exists", |_, args| {
         Ok(Datum::Bool(jsonb::has_key(stored(&args[0])?, text(&args[1])?.as_bytes())))
     }),
     ("jsonb_exists_any", |_, args| {
         let value = stored(&args[0])?;
-        Ok(Datum::Bool(keys(&args[1])?.iter().any(|key| jsonb::has_key(value, key.as_bytes()))))
+        Ok(Datum::Bool(interrupt::any(keys(&args[1])?, bytes(&args[0])?.len(), |key| {
+            jsonb::has_key(value, key.as_bytes())
+        })?))
     }),
     ("jsonb_exists_all", |_, args| {
         let value = stored(&args[0])?;
-        Ok(Datum::Bool(keys(&args[1])?.iter().all(|key| jsonb::has_key(value, key.as_bytes()))))
+        Ok(Datum::Bool(interrupt::all(keys(&args[1])?, bytes(&args[0])?.len(), |key| {
+            jsonb::has_key(value, key.as_bytes())
+        })?))
     }),
     ("jsonb_typeof", |_, args| Ok(Datum::text(stored(&args[0])?.type_name()))),
     ("json_typeof", |_, args| Ok(Datum::text(type_name(&json::parse(text(&args[0])?)?)))),

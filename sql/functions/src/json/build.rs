@@ -38,7 +38,7 @@ pub(super) fn to_tree(cx: &KernelContext<'_>, ty: Oid, value: &Datum) -> Result<
             Json::Object(jsonb::sort_members(fields.iter().enumerate().map(member).collect::<Result<_>>()?))
         }
         Datum::Date(_) | Datum::Timestamp(_) => Json::String(iso(cx, ty, value)),
-        _ => Json::String(io.to_text(ty, value).unwrap_or_default()),
+        _ => Json::String(io.try_to_text(ty, value)?.unwrap_or_default()),
     })
 }
 
@@ -254,7 +254,7 @@ pub(super) fn key_text(cx: &KernelContext<'_>, ty: Oid, key: &Datum) -> Result<S
     Ok(match key {
         Datum::Bool(value) => value.to_string(),
         Datum::Date(_) | Datum::Timestamp(_) => iso(cx, ty, key),
-        _ => cx.io().to_text(ty, key).unwrap_or_default(),
+        _ => cx.io().try_to_text(ty, key)?.unwrap_or_default(),
     })
 }
 

@@ -4,6 +4,8 @@ use super::access::keys;
 use super::{stored, text_of, tree};
 use crate::args::{array, boolean, int4, invalid, text};
 use crate::{KernelContext, Table};
+use rustc_hash::FxHashSet;
+use sql_types::memory;
 use sql_types::types::json::{self, Json, Parts};
 use sql_types::types::{Datum, jsonb};
 use sql_types::{Result, SqlError, SqlState};
@@ -28,6 +30,7 @@ fn concat(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
 }
 
 fn delete_keys(value: Json, keys: &[String]) -> Result<Json> {
+    let keys: FxHashSet<&String> = keys.iter().collect();
     match value {
         Json::Object(mut members) => {
             members.retain(|(key, _)| !keys.contains(key));
@@ -320,6 +323,16 @@ fn pretty(value: &Json, level: usize, out: &mut Vec<u8>) {
     }
 }
 
+/// The blanks that `pretty` prints, whose number grows with the depth times the length.
+fn indentation(value: &Json, level: usize) -> usize {
+    let line = |item: &Json| 4 * (level + 1) + indentation(item, level + 1);
+    match value {
+        Json::Array(items) => 4 * level + items.iter().map(line).sum::<usize>(),
+        Json::Object(members) => 4 * level + members.iter().map(|(_, value)| line(value)).sum::<usize>(),
+        _ => 0,
+    }
+}
+
 pub(super) const TABLE: Table = &[
     ("jsonb_subscript_handler", super::store::store),
     ("jsonb_set", set),
@@ -327,8 +340,9 @@ pub(super) const TABLE: Table = &[
     ("jsonb_insert", insert),
     ("jsonb_delete_path", |_, args| change(&args[0], &args[1], &Change::Delete)),
     ("jsonb_pretty", |_, args| {
-        let mut out = Vec::new();
-        pretty(&tree(&args[0])?, 0, &mut out);
+        let (value, mut out) = (tree(&args[0])?, Vec::new());
+        let _memory = memory::reserve_text(indentation(&value, 0))?;
+        pretty(&value, 0, &mut out);
         Ok(text_of(out))
     }),
     ("json_strip_nulls", |_, args| {

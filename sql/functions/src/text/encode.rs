@@ -5,6 +5,7 @@ use crate::{KernelContext, Table};
 use bytes::Bytes;
 use md5::Md5;
 use sha2::Digest;
+use sql_types::memory::reserve_text;
 use sql_types::types::{Datum, Encoding};
 use sql_types::{Result, SqlError, SqlState};
 
@@ -14,9 +15,13 @@ fn hex(data: &[u8]) -> String {
 
 fn encode(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let (data, format) = (bytes(&args[0])?, text(&args[1])?);
+    let format = format.to_ascii_lowercase();
+    let _memory = reserve_text(data.len() * if format == "escape" { 4 } else { 2 })?;
     let mut out = Vec::new();
-    match format.to_ascii_lowercase().as_str() {
-        "hex" => data.iter().for_each(|b| out.extend_from_slice(format!("{b:02x}").as_bytes())),
+    match format.as_str() {
+        "hex" => {
+            out.extend(data.iter().flat_map(|byte| [byte >> 4, byte & 15]).map(|at| HEX[usize::from(at)]))
+        }
         "base64" => encode_base64(data, &mut out),
         "escape" => {
             for byte in data {
@@ -27,11 +32,12 @@ fn encode(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
                 }
             }
         }
-        _ => return Err(invalid(format!("unrecognized encoding: \"{format}\""))),
+        _ => return Err(invalid(format!("unrecognized encoding: \"{}\"", text(&args[1])?))),
     }
     Ok(Datum::text(String::from_utf8_lossy(&out)))
 }
 
+const HEX: &[u8; 16] = b"0123456789abcdef";
 const BASE64: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
 /// Lines of 76 characters, as PostgreSQL breaks them.

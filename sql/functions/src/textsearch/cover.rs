@@ -4,9 +4,9 @@ use super::matching::{found, matches};
 use super::rank::given_weights;
 use super::search::Search;
 use crate::args::int4;
-use sql_types::Result;
 use sql_types::types::Datum;
 use sql_types::types::textsearch::{Lexeme, Position, Query, Vector};
+use sql_types::{Result, interrupt};
 
 /// One position of a document where a word of the query appears.
 type Occurrence<'v> = (Position, &'v str);
@@ -27,10 +27,10 @@ pub(super) fn rank(
     let method = method.map_or(Ok(0), int4)?;
     let Some(search) = &*Search::of(query)? else { return Ok(Datum::Float4(0.0)) };
     let (vector, query) = (search.lexemes(vector, method)?, &search.query);
-    let places = places(&vector, query);
+    let places = places(&vector, query)?;
     let (mut rank, mut nearness, mut before, mut covers) = (0.0, 0.0, 0.0, 0);
     let mut from = 0;
-    while let Some(cover) = next_cover(&places, from, query) {
+    while let Some(cover) = next_cover(&places, from, query)? {
         from = cover.first + 1;
         let at = |place: usize| i32::from(places[place].0.at);
         let (inside, reach) = ((cover.last - cover.first) as i32, at(cover.last) - at(cover.first));
@@ -71,18 +71,19 @@ pub(super) fn rank(
 }
 
 /// Where words of the query appear, in the document's order.
-fn places<'v>(vector: &'v Vector, query: &Query) -> Vec<Occurrence<'v>> {
+fn places<'v>(vector: &'v Vector, query: &Query) -> Result<Vec<Occurrence<'v>>> {
     let mut words = Vec::new();
     query_words(query, &mut words);
     let mut places: Vec<Occurrence<'v>> = Vec::new();
     for lexeme in &vector.0 {
+        interrupt::check(words.len() * (1 + lexeme.positions.len()))?;
         let alone = Vector(vec![lexeme.clone()]);
         let wanted = words.iter().flat_map(|word| found(&alone, word)).flatten();
         places.extend(wanted.map(|position| (position, lexeme.word.as_str())));
     }
     places.sort_by_key(|(position, word)| (position.at, position.weight, *word));
     places.dedup();
-    places
+    Ok(places)
 }
 
 fn query_words<'q>(query: &'q Query, out: &mut Vec<&'q Query>) {
@@ -97,19 +98,24 @@ fn query_words<'q>(query: &'q Query, out: &mut Vec<&'q Query>) {
 }
 
 /// The first cover that begins at `from` or later.
-fn next_cover(places: &[Occurrence<'_>], from: usize, query: &Query) -> Option<Cover> {
+fn next_cover(places: &[Occurrence<'_>], from: usize, query: &Query) -> Result<Option<Cover>> {
     let satisfied = |places: &[Occurrence<'_>]| {
         let lexeme = |(position, word): &Occurrence<'_>| Lexeme {
             word: (*word).to_owned(),
             positions: vec![*position],
         };
+        interrupt::check(places.len())?;
         matches(&Vector::new(places.iter().map(lexeme).collect()), query)
     };
-    for from in from..places.len() {
-        let last = (from..places.len()).find(|last| satisfied(&places[from..=*last]))?;
-        if let Some(first) = (from..=last).rev().find(|first| satisfied(&places[*first..=last])) {
-            return Some(Cover { first, last });
+    for last in from..places.len() {
+        if !satisfied(&places[from..=last])? {
+            continue;
         }
+        let mut first = last;
+        while !satisfied(&places[first..=last])? {
+            first -= 1;
+        }
+        return Ok(Some(Cover { first, last }));
     }
-    None
+    Ok(None)
 }

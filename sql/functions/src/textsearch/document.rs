@@ -3,7 +3,7 @@
 
 use regex::Regex;
 use sql_types::types::locale::Ctype;
-use sql_types::types::textsearch::vector::MAX_WORD_LENGTH;
+use sql_types::{Result, interrupt, memory};
 use std::sync::OnceLock;
 
 /// One token of a text.
@@ -36,7 +36,7 @@ pub(super) enum Class {
 
 impl Class {
     /// Whether it is searched for.
-    fn counts(self) -> bool {
+    pub(super) fn counts(self) -> bool {
         !matches!(self, Class::Space | Class::Markup | Class::Ignored)
     }
 
@@ -94,15 +94,8 @@ fn patterns(ctype: Ctype) -> &'static [(TokenKind, Regex)] {
     })
 }
 
-/// The words in order.
-pub(super) fn tokens(text: &str, ctype: Ctype) -> Vec<Token<'_>> {
-    let mut all_tokens = all_tokens(text, ctype);
-    all_tokens.retain(|token| token.class.counts() && token.text.len() <= MAX_WORD_LENGTH);
-    all_tokens
-}
-
-/// Everything that a text is made of, in order.
-pub(super) fn all_tokens(text: &str, ctype: Ctype) -> Vec<Token<'_>> {
+/// The words, and what is between them, in order.
+pub(super) fn all_tokens(text: &str, ctype: Ctype) -> Result<Vec<Token<'_>>> {
     let is_part = |c: char| ctype.is_alphanumeric(c) || ctype == Ctype::Ascii && !c.is_ascii();
     let mut found = Vec::new();
     // The start of the current run of non-word characters.
@@ -110,6 +103,12 @@ pub(super) fn all_tokens(text: &str, ctype: Ctype) -> Vec<Token<'_>> {
     let mut at = 0;
     while let Some(c) = text[at..].chars().next() {
         let rest = &text[at..];
+        // A pattern may read to the end of the text before it fails.
+        interrupt::check(1 + rest.len() / 64)?;
+        let _memory = memory::reserve_growth(
+            size_of_val(&found[..]) + 4 * size_of::<Token<'_>>(),
+            found.capacity() * size_of::<Token<'_>>(),
+        )?;
         // A match that is directly followed by more of a word is not an address, and is a number only if it has more than digits.
         let whole = |(kind, regex): &(TokenKind, Regex)| {
             let end = regex.find(rest)?.end();
@@ -164,7 +163,7 @@ pub(super) fn all_tokens(text: &str, ctype: Ctype) -> Vec<Token<'_>> {
     if start < text.len() {
         found.push(Token { text: &text[start..], class: Class::Space, is_part: false });
     }
-    found
+    Ok(found)
 }
 
 #[cfg(test)]
@@ -185,7 +184,8 @@ mod tests {
             ("3.5mm 1.2.3rc 1e5x -7abc v1.5mm 3.5mm.jpg", "3.5 mm 1.2.3 rc 1e5 x -7 abc v1.5mm 3.5mm.jpg"),
             ("2024-01-05 a+b C++", "2024 -01 -05 a b C"),
         ] {
-            let found: Vec<&str> = tokens(text, Ctype::Ascii).iter().map(|token| token.text).collect();
+            let tokens = all_tokens(text, Ctype::Ascii).unwrap();
+            let found = Vec::from_iter(tokens.iter().filter(|it| it.class.counts()).map(|it| it.text));
             assert_eq!(found.join(" "), expected, "{text}");
         }
     }

@@ -16,7 +16,7 @@ use sql_types::types::Datum;
 use sql_types::types::textsearch::query::of;
 use sql_types::types::textsearch::vector::LAST_POSITION;
 use sql_types::types::textsearch::{Lexeme, Position, Query, Vector};
-use sql_types::{Oid, Result};
+use sql_types::{Oid, Result, interrupt, memory};
 
 /// A token of the text. A token that matches several query words appears several times, all but the first as `repeated`.
 struct HeadlineToken<'t> {
@@ -82,9 +82,13 @@ fn uses(query: &Query, lexeme: &str) -> usize {
     }
 }
 
-fn cut<'t>(config: &Config, text: &'t str, query: Option<&Query>) -> Vec<HeadlineToken<'t>> {
+fn cut<'t>(config: &Config, text: &'t str, query: Option<&Query>) -> Result<Vec<HeadlineToken<'t>>> {
     let (mut cut, mut place) = (Vec::new(), 0_usize);
-    for token in all_tokens(text, config.ctype) {
+    let steps = query.map_or(1, Query::nodes);
+    for token in all_tokens(text, config.ctype)? {
+        interrupt::check(steps)?;
+        let size = size_of::<HeadlineToken<'_>>();
+        let _memory = memory::reserve_growth((cut.len() + steps) * size, cut.capacity() * size)?;
         let item = |found, repeated| HeadlineToken {
             text: token.text,
             class: token.class,
@@ -106,13 +110,13 @@ fn cut<'t>(config: &Config, text: &'t str, query: Option<&Query>) -> Vec<Headlin
         cut.push(item(found.clone(), false));
         (1..count).for_each(|_| cut.push(item(found.clone(), true)));
     }
-    cut
+    Ok(cut)
 }
 
 impl Headline<'_> {
     /// The first shortest extent from `from` on that satisfies the query.
-    fn cover(&self, from: usize, max_len: usize) -> Option<(usize, usize)> {
-        let query = self.query.as_ref()?;
+    fn cover(&self, from: usize, max_len: usize) -> Result<Option<(usize, usize)>> {
+        let Some(query) = &self.query else { return Ok(None) };
         let wanted =
             |from: usize| (from..self.all_tokens.len()).find(|at| self.all_tokens[*at].found.is_some());
         let mut first = wanted(from);
@@ -120,14 +124,16 @@ impl Headline<'_> {
             let mut last = Some(start);
             while let Some(end) = last.filter(|end| *end == start || end - start < max_len) {
                 let found = self.all_tokens[start..=end].iter().filter_map(|item| item.found.clone());
-                if matches(&Vector::new(found.collect()), query) {
-                    return Some((start, end));
+                // Looking for the next wanted token, and stretching a cover, may pass all tokens.
+                interrupt::check(self.all_tokens.len())?;
+                if matches(&Vector::new(found.collect()), query)? {
+                    return Ok(Some((start, end)));
                 }
                 last = wanted(end + 1);
             }
             first = wanted(start + 1);
         }
-        None
+        Ok(None)
     }
 
     fn show(&mut self, first: usize, last: usize) {
@@ -147,10 +153,10 @@ impl Headline<'_> {
     }
 
     /// The best extent around one cover.
-    fn show_best(&mut self) {
+    fn show_best(&mut self) -> Result<()> {
         let mut best: Option<(bool, usize, bool, usize, usize)> = None;
         let mut from = 0;
-        while let Some((first, last)) = self.cover(from, self.options.max_cover()) {
+        while let Some((first, last)) = self.cover(from, self.options.max_cover())? {
             let (start, end, wanted) = self.stretched(first, last);
             let whole = start <= first && end >= last;
             let good = !self.all_tokens[end].is_bad_end(self.options.short);
@@ -166,6 +172,7 @@ impl Headline<'_> {
             Some((.., start, end)) => self.show(start, end),
             None => self.show_beginning(),
         }
+        Ok(())
     }
 
     /// A cover made longer or shorter until it has as many words as are requested: start, end, words of the query.
@@ -219,18 +226,18 @@ impl Headline<'_> {
         (start, end, found)
     }
 
-    fn chosen(mut self) -> String {
+    fn chosen(mut self) -> Result<String> {
         if self.options.fragments > 0 {
-            self.show_fragments();
+            self.show_fragments()?;
         } else if !self.options.all {
-            self.show_best();
+            self.show_best()?;
         } else if let Some(last) = self.all_tokens.len().checked_sub(1) {
             self.show(0, last);
         }
         self.print()
     }
 
-    fn print(&self) -> String {
+    fn print(&self) -> Result<String> {
         let Options { open, close, delimiter, all, .. } = &self.options;
         let (mut out, mut inside, mut fragments) = (String::new(), false, 0);
         for item in self.all_tokens.iter().filter(|item| !item.repeated) {
@@ -242,19 +249,19 @@ impl Headline<'_> {
                 inside = true;
                 fragments += 1;
                 if fragments > 1 {
-                    out.push_str(delimiter);
+                    memory::append(&mut out, delimiter)?;
                 }
             }
             match item.class {
                 Class::Markup if !all => out.push(' '),
                 Class::Whole { .. } => {}
-                _ if item.found.is_some() => {
-                    [open.as_str(), item.text, close].iter().for_each(|part| out.push_str(part))
-                }
+                _ if item.found.is_some() => [open.as_str(), item.text, close]
+                    .iter()
+                    .try_for_each(|part| memory::append(&mut out, part))?,
                 _ => out.push_str(item.text),
             }
         }
-        out
+        Ok(out)
     }
 }
 
@@ -269,11 +276,11 @@ pub(super) fn headline(cx: &KernelContext<'_>, args: &[Datum], has_options: bool
     let query = of(query)?.map(|query| plain(&query));
     let options = Options::read(options)?;
     let marked = |value: &str| {
-        let all_tokens = cut(&config, value, query.as_ref());
+        let all_tokens = cut(&config, value, query.as_ref())?;
         Headline { all_tokens, query: query.clone(), options: options.clone() }.chosen()
     };
     match cx.result {
         Oid::JSON | Oid::JSONB => super::json::with_strings(document, &marked),
-        _ => Ok(Datum::text(marked(text(document)?))),
+        _ => memory::copy_text(&marked(text(document)?)?),
     }
 }

@@ -53,28 +53,30 @@ struct Words {
 }
 
 impl Words {
-    fn add(&mut self, text: &str) {
-        let (found, place) = words_of(&self.config, text, self.place);
+    fn add(&mut self, text: &str) -> Result<()> {
+        let (found, place) = words_of(&self.config, text, self.place)?;
         // Words of two values are no neighbours.
         self.place = if found.is_empty() { place } else { place + 1 };
         self.lexemes.extend(found);
+        Ok(())
     }
 
-    fn walk(&mut self, value: &Json, kinds: Kinds) {
+    fn walk(&mut self, value: &Json, kinds: Kinds) -> Result<()> {
         match value {
             Json::Object(members) => {
                 for (key, value) in members {
                     if kinds.keys {
-                        self.add(key);
+                        self.add(key)?;
                     }
-                    self.walk(value, kinds);
+                    self.walk(value, kinds)?;
                 }
+                Ok(())
             }
-            Json::Array(items) => items.iter().for_each(|item| self.walk(item, kinds)),
+            Json::Array(items) => items.iter().try_for_each(|item| self.walk(item, kinds)),
             Json::String(text) if kinds.strings => self.add(text),
             Json::Number(number) if kinds.numbers => self.add(&number.to_string()),
             Json::Bool(value) if kinds.booleans => self.add(if *value { "true" } else { "false" }),
-            _ => {}
+            _ => Ok(()),
         }
     }
 }
@@ -97,15 +99,16 @@ pub(super) fn to_vector(cx: &KernelContext<'_>, args: &[Datum], flagged: bool) -
         _ => json::parse(text(document)?)?,
     };
     let mut words = Words { config: Config::of(cx, given)?, lexemes: Vec::new(), place: 0 };
-    words.walk(&value, kinds);
+    words.walk(&value, kinds)?;
+    words.config.report_long_words(cx);
     Ok(Vector::new(words.lexemes).datum())
 }
 
 /// A json or jsonb value with other strings; keys stay.
-pub(super) fn with_strings(document: &Datum, change: &dyn Fn(&str) -> String) -> Result<Datum> {
+pub(super) fn with_strings(document: &Datum, change: &dyn Fn(&str) -> Result<String>) -> Result<Datum> {
     if let Datum::Bytes(bytes) = document {
         let mut value = jsonb::decode(bytes);
-        change_strings(&mut value, change);
+        change_strings(&mut value, change)?;
         return crate::json::stored(&value);
     }
     let mut out = Vec::new();
@@ -126,17 +129,17 @@ pub(super) fn with_strings(document: &Datum, change: &dyn Fn(&str) -> String) ->
         };
         rest = &rest[end..];
         let is_key = rest.trim_start().starts_with(':');
-        json::quote(&if is_key { string } else { change(&string) }, &mut out);
+        json::quote(&if is_key { string } else { change(&string)? }, &mut out);
     }
     out.extend(rest.bytes().filter(|byte| !byte.is_ascii_whitespace()));
     Ok(crate::json::text_of(out))
 }
 
-fn change_strings(value: &mut Json, change: &dyn Fn(&str) -> String) {
+fn change_strings(value: &mut Json, change: &dyn Fn(&str) -> Result<String>) -> Result<()> {
     match value {
-        Json::Object(members) => members.iter_mut().for_each(|(_, value)| change_strings(value, change)),
-        Json::Array(items) => items.iter_mut().for_each(|item| change_strings(item, change)),
-        Json::String(text) => *text = change(text),
-        _ => {}
+        Json::Object(members) => members.iter_mut().try_for_each(|(_, value)| change_strings(value, change)),
+        Json::Array(items) => items.iter_mut().try_for_each(|item| change_strings(item, change)),
+        Json::String(text) => change(text).map(|changed| *text = changed),
+        _ => Ok(()),
     }
 }

@@ -1,6 +1,7 @@
 //! Whether a tsvector satisfies a tsquery.
 
 use sql_types::types::textsearch::{Position, Query, Vector};
+use sql_types::{Result, interrupt};
 
 /// The positions where part of a phrase ends, or all but those; `width` is how far it reaches back from there.
 #[derive(Clone, Default)]
@@ -10,17 +11,18 @@ struct Positions {
     width: i32,
 }
 
-pub(super) fn matches(vector: &Vector, query: &Query) -> bool {
-    match query {
+pub(super) fn matches(vector: &Vector, query: &Query) -> Result<bool> {
+    interrupt::check(1 + vector.0.len())?;
+    Ok(match query {
         Query::Word { .. } => found(vector, query).next().is_some(),
-        Query::Not(inner) => !matches(vector, inner),
-        Query::And(a, b) => matches(vector, a) && matches(vector, b),
-        Query::Or(a, b) => matches(vector, a) || matches(vector, b),
+        Query::Not(inner) => !matches(vector, inner)?,
+        Query::And(a, b) => matches(vector, a)? && matches(vector, b)?,
+        Query::Or(a, b) => matches(vector, a)? || matches(vector, b)?,
         Query::Phrase(..) => {
-            let places = places(vector, query);
+            let places = places(vector, query)?;
             places.all_but || !places.at.is_empty()
         }
-    }
+    })
 }
 
 /// The positions of the words that a query's word means; a word without positions gives an empty list.
@@ -42,8 +44,9 @@ pub(super) fn found(vector: &Vector, query: &Query) -> impl Iterator<Item = Vec<
     })
 }
 
-fn places(vector: &Vector, query: &Query) -> Positions {
-    match query {
+fn places(vector: &Vector, query: &Query) -> Result<Positions> {
+    interrupt::check(1 + vector.0.len())?;
+    Ok(match query {
         Query::Word { .. } => {
             let mut at: Vec<i32> =
                 found(vector, query).flatten().map(|position| position.at.into()).collect();
@@ -52,19 +55,19 @@ fn places(vector: &Vector, query: &Query) -> Positions {
             Positions { all_but: false, at, width: 0 }
         }
         Query::Not(inner) => {
-            let inner = places(vector, inner);
+            let inner = places(vector, inner)?;
             Positions { all_but: !inner.all_but, ..inner }
         }
-        Query::And(a, b) => join(places(vector, a), places(vector, b), 0, |a, b| a && b),
-        Query::Or(a, b) => join(places(vector, a), places(vector, b), 0, |a, b| a || b),
+        Query::And(a, b) => join(places(vector, a)?, places(vector, b)?, 0, |a, b| a && b),
+        Query::Or(a, b) => join(places(vector, a)?, places(vector, b)?, 0, |a, b| a || b),
         Query::Phrase(a, b, distance) => {
-            let right = places(vector, b);
+            let right = places(vector, b)?;
             let (reach, width) = (i32::from(*distance) + right.width, right.width);
-            let left = places(vector, a);
+            let left = places(vector, a)?;
             let total = i32::from(*distance) + width + left.width;
             Positions { width: total, ..join(left, right, reach, |a, b| a && b) }
         }
-    }
+    })
 }
 
 /// Both sides' positions, the left ones moved by `reach`, joined by a rule over membership.

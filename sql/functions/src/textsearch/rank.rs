@@ -5,7 +5,7 @@ use super::search::Search;
 use crate::args::{array, int4, invalid, text};
 use sql_types::types::Datum;
 use sql_types::types::textsearch::{Position, Query, Vector};
-use sql_types::{Result, SqlError, SqlState};
+use sql_types::{Result, SqlError, SqlState, interrupt, memory};
 
 /// Weights of D, C, B, A.
 const WEIGHTS: [f32; 4] = [0.1, 0.2, 0.4, 1.0];
@@ -27,7 +27,7 @@ pub(super) fn rank(
     distinct_words(query, &mut words);
     let near = matches!(query, Query::And(..) | Query::Phrase(..)) && words.len() > 1;
     let rank =
-        if near { by_distance(&weights, &vector, &words) } else { by_count(&weights, &vector, &words) };
+        if near { by_distance(&weights, &vector, &words)? } else { by_count(&weights, &vector, &words)? };
     Ok(Datum::Float4(normalized(if rank < 0.0 { 1e-20 } else { rank }, &vector, method)))
 }
 
@@ -77,9 +77,10 @@ fn distinct_words(query: &Query, out: &mut Vec<Query>) {
     }
 }
 
-fn by_count(weights: &[f32; 4], vector: &Vector, words: &[Query]) -> f32 {
+fn by_count(weights: &[f32; 4], vector: &Vector, words: &[Query]) -> Result<f32> {
     let mut rank = 0.0f32;
     for places in words.iter().flat_map(|word| found(vector, word)) {
+        interrupt::check(1 + places.len())?;
         let own: Vec<f32> = if places.is_empty() {
             vec![weights[0]]
         } else {
@@ -95,20 +96,21 @@ fn by_count(weights: &[f32; 4], vector: &Vector, words: &[Query]) -> f32 {
         let value = best + sum - best / ((at + 1) * (at + 1)) as f32;
         rank = (f64::from(rank) + f64::from(value) / LIMIT) as f32;
     }
-    rank / words.len() as f32
+    Ok(rank / words.len() as f32)
 }
 
-fn by_distance(weights: &[f32; 4], vector: &Vector, words: &[Query]) -> f32 {
+fn by_distance(weights: &[f32; 4], vector: &Vector, words: &[Query]) -> Result<f32> {
     // Without positions a word is at the far end.
     let nowhere = || vec![Position { at: 0, weight: 0 }];
-    let all: Vec<(Vec<Position>, bool)> = words
+    let all = words
         .iter()
         .flat_map(|word| found(vector, word))
-        .map(|places| if places.is_empty() { (nowhere(), true) } else { (places, false) })
-        .collect();
+        .map(|places| if places.is_empty() { (nowhere(), true) } else { (places, false) });
+    let all: Vec<(Vec<Position>, bool)> = memory::collect(all.map(Ok))?;
     let mut rank = -1.0f32;
     for (at, (here, here_nowhere)) in all.iter().enumerate() {
         for (there, there_nowhere) in &all[..at] {
+            interrupt::check(here.len() * there.len())?;
             for (x, y) in here.iter().flat_map(|x| there.iter().map(move |y| (x, y))) {
                 let apart = x.at.abs_diff(y.at);
                 if apart == 0 && !here_nowhere && !there_nowhere {
@@ -125,7 +127,7 @@ fn by_distance(weights: &[f32; 4], vector: &Vector, words: &[Query]) -> f32 {
             }
         }
     }
-    rank
+    Ok(rank)
 }
 
 fn nearness(apart: u16) -> f32 {

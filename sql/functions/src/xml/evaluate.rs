@@ -2,17 +2,14 @@
 
 use super::path::{Axis, Comparison, Expr, NodeTest, Operator, Step, XPath};
 use super::tree::{Document, NodeId, NodeKind, ROOT, is_space};
-use crate::Caller;
 use rustc_hash::FxHashMap;
-use sql_types::{Result, SqlError, SqlState, memory};
+use sql_types::{Result, SqlError, SqlState, interrupt, memory};
 use std::cell::Cell;
 
 /// The nodes that one call may visit. Nested predicates take exponential time.
 const MAX_VISITS: usize = 200_000_000;
 /// Copying or comparing this much text counts as one visit.
 const BYTES_PER_VISIT: usize = 64;
-/// This is about a millisecond of work.
-const VISITS_PER_CANCEL_CHECK: usize = 16_384;
 
 #[derive(Clone)]
 pub(super) enum Value {
@@ -53,18 +50,11 @@ struct Context {
 pub(super) struct Evaluator<'t> {
     pub(super) document: Document<'t>,
     visits: Cell<usize>,
-    next_cancel_check: Cell<usize>,
-    caller: &'t dyn Caller,
 }
 
 impl<'t> Evaluator<'t> {
-    pub(super) fn new(document: Document<'t>, caller: &'t dyn Caller) -> Evaluator<'t> {
-        Evaluator {
-            document,
-            visits: Cell::new(0),
-            next_cancel_check: Cell::new(VISITS_PER_CANCEL_CHECK),
-            caller,
-        }
+    pub(super) fn new(document: Document<'t>) -> Evaluator<'t> {
+        Evaluator { document, visits: Cell::new(0) }
     }
 
     pub(super) fn run(&self, path: &XPath, node: NodeId) -> Result<Value> {
@@ -77,10 +67,7 @@ impl<'t> Evaluator<'t> {
             let message = format!("XPath expression visits more than {MAX_VISITS} nodes");
             return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
         }
-        if self.visits.get() >= self.next_cancel_check.get() {
-            self.next_cancel_check.set(self.visits.get() + VISITS_PER_CANCEL_CHECK);
-            self.caller.check_cancel()?;
-        }
+        interrupt::check(nodes)?;
         memory::check()
     }
 

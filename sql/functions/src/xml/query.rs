@@ -16,7 +16,7 @@ use std::sync::Arc;
 const MAX_PATH_BYTES: usize = 256 << 10;
 
 pub(crate) fn xpath(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
-    let items = match evaluated(cx, args)? {
+    let items = match evaluated(args)? {
         (evaluator, Value::Nodes(nodes)) => {
             memory::collect(nodes.into_iter().map(|id| Ok(Datum::text(evaluator.document.serialized(id)))))?
         }
@@ -29,19 +29,19 @@ pub(crate) fn xpath(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
 }
 
 /// Any result exists but an empty node-set, even `false`.
-pub(crate) fn xpath_exists(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
-    Ok(Datum::Bool(!matches!(evaluated(cx, args)?.1, Value::Nodes(nodes) if nodes.is_empty())))
+pub(crate) fn xpath_exists(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+    Ok(Datum::Bool(!matches!(evaluated(args)?.1, Value::Nodes(nodes) if nodes.is_empty())))
 }
 
 /// The arguments are a path, a document, and perhaps an array of namespaces.
-fn evaluated<'t>(cx: &KernelContext<'t>, args: &'t [Datum]) -> Result<(Evaluator<'t>, Value)> {
+fn evaluated(args: &[Datum]) -> Result<(Evaluator<'_>, Value)> {
     let mappings = args.get(2).map(args::array).transpose()?;
     let namespaces = mappings.as_ref().map(|array| namespaces_of(array)).transpose()?.unwrap_or_default();
     if text(&args[0])?.is_empty() {
         return Err(SqlError::new(SqlState::DATA_EXCEPTION, "empty XPath expression"));
     }
     let path = compiled(text(&args[0])?, &namespaces, SqlState::INTERNAL_ERROR)?;
-    let evaluator = Evaluator::new(Document::parse(text(&args[1])?, path.uses_namespace_axis)?, cx.caller);
+    let evaluator = Evaluator::new(Document::parse(text(&args[1])?, path.uses_namespace_axis)?);
     let value = evaluator.run(&path, ROOT)?;
     Ok((evaluator, value))
 }
@@ -104,8 +104,7 @@ pub(super) fn table(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Rows> {
         .map(|column| Column::new(column, &namespaces))
         .collect::<Result<Vec<_>>>()?;
     let mut paths = columns.iter().filter_map(|column| column.path.as_ref()).chain([&path]);
-    let evaluator =
-        Evaluator::new(Document::parse(text(document)?, paths.any(|it| it.uses_namespace_axis))?, cx.caller);
+    let evaluator = Evaluator::new(Document::parse(text(document)?, paths.any(|it| it.uses_namespace_axis))?);
     let Value::Nodes(nodes) = evaluator.run(&path, ROOT)? else { return Ok(rows(vec![])) };
     let row = |(ordinal, node): (i32, NodeId)| {
         let field = |column: &Column<'_>| match &column.path {

@@ -127,10 +127,6 @@ impl TypeLookup for CallContext<'_> {
 }
 
 impl Caller for CallContext<'_> {
-    fn check_cancel(&self) -> Result<()> {
-        self.session.check_cancel()
-    }
-
     fn transaction_start(&self) -> i64 {
         self.session.transaction_start
     }

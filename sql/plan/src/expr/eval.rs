@@ -400,6 +400,7 @@ impl Evaluation<'_, '_> {
             }
             Node::Row { types, fields, names } => {
                 let fields = self.all(fields, operand)?;
+                sql_types::memory::check_row(&fields)?;
                 let fields = types.iter().copied().zip(fields).collect();
                 Ok(Datum::Record(Arc::new(Record { fields, names: names.clone() })))
             }

@@ -5,7 +5,7 @@ use crate::registry::{Registry, extension};
 
 /// `prosrc` of such functions, or how it begins: hashes of passwords, patterns, texts and arrays of any length,
 /// numbers of any precision.
-const LONG: [&str; 26] = [
+const LONG: [&str; 33] = [
     "bytealike",
     "byteanlike",
     "texticlike",
@@ -14,15 +14,21 @@ const LONG: [&str; 26] = [
     "textnlike",
     "array_fill",
     "jsonb_path_",
+    "jsonb_pretty",
     "lpad",
     "nameicregex",
     "nameregex",
     "numeric_exp",
     "numeric_fac",
+    "numeric_gcd",
+    "numeric_lcm",
     "numeric_ln",
     "numeric_log",
     "numeric_power",
     "password_",
+    "path_inter",
+    "poly_contain",
+    "poly_overlap",
     "regexp_",
     "repeat",
     "rpad",
@@ -30,6 +36,7 @@ const LONG: [&str; 26] = [
     "texticregex",
     "textregex",
     "to_tsvector",
+    "translate",
     "ts_headline",
     "ts_rank",
 ];

@@ -212,7 +212,7 @@ mod tests {
             let (root, groups) = parse::parse(&pattern, Flags::default()).unwrap();
             let mut found = vec![None; groups + 1];
             if let Some(matches) = Flat::new(&root).unwrap().run(&text, 0, &mut found) {
-                prop_assert_eq!(matches.then_some(found), matcher::run(&root, groups, &text, 0));
+                prop_assert_eq!(matches.then_some(found), matcher::run(&root, groups, &text, 0).unwrap());
             }
         }
     }

@@ -6,20 +6,21 @@
 
 use super::Span;
 use super::tree::{Greediness, Node};
+use crate::{Result, interrupt};
 use rustc_hash::FxHashSet;
 
 /// The match that begins at `start`: the whole, then each group.
-pub(super) fn run(root: &Node, groups: usize, text: &str, start: usize) -> Option<Vec<Option<Span>>> {
+pub(super) fn run(root: &Node, groups: usize, text: &str, start: usize) -> Result<Option<Vec<Option<Span>>>> {
     let matcher = Matcher { text };
-    let ends = matcher.ends(root, &[start]);
+    let ends = matcher.ends(root, &[start])?;
     let end = if root.greedy() == Some(false) { ends.first() } else { ends.last() };
-    let end = *end?;
+    let Some(&end) = end else { return Ok(None) };
     let mut found = vec![None; groups + 1];
     found[0] = Some((start, end));
     if groups > 0 {
-        matcher.take_apart(root, (start, end), &mut found);
+        matcher.take_apart(root, (start, end), &mut found)?;
     }
-    Some(found)
+    Ok(Some(found))
 }
 
 struct Matcher<'t> {
@@ -39,8 +40,9 @@ impl Matcher<'_> {
     }
 
     /// Where the node can end when it begins at any of the positions.
-    fn ends(&self, node: &Node, from: &[usize]) -> Positions {
-        match node {
+    fn ends(&self, node: &Node, from: &[usize]) -> Result<Positions> {
+        interrupt::check(1 + from.len())?;
+        Ok(match node {
             Node::Empty | Node::Back { .. } => from.to_vec(),
             Node::Set(set) => {
                 let step =
@@ -51,7 +53,11 @@ impl Matcher<'_> {
                 from.iter().copied().filter(|at| place.holds(self.before(*at), self.after(*at))).collect()
             }
             Node::Look { node, behind, negative } => {
-                from.iter().copied().filter(|at| self.looks(node, *at, *behind) != *negative).collect()
+                let mut places = vec![];
+                for at in from {
+                    places.extend((self.looks(node, *at, *behind)? != *negative).then_some(*at));
+                }
+                places
             }
             Node::Sequence(nodes) => {
                 let mut places = from.to_vec();
@@ -59,35 +65,46 @@ impl Matcher<'_> {
                     if places.is_empty() {
                         break;
                     }
-                    places = self.ends(node, &places);
+                    places = self.ends(node, &places)?;
                 }
                 places
             }
             Node::Choice(nodes) => {
-                let mut all: Positions = nodes.iter().flat_map(|node| self.ends(node, from)).collect();
+                let mut all = vec![];
+                for node in nodes {
+                    all.extend(self.ends(node, from)?);
+                }
                 all.sort_unstable();
                 all.dedup();
                 all
             }
-            Node::Repeat { node, min, max, .. } => self.repeat_ends(node, *min, *max, from),
-            Node::Group(_, node) => self.ends(node, from),
-        }
+            Node::Repeat { node, min, max, .. } => self.repeat_ends(node, *min, *max, from)?,
+            Node::Group(_, node) => self.ends(node, from)?,
+        })
     }
 
-    fn looks(&self, node: &Node, at: usize, behind: bool) -> bool {
+    fn spans(&self, node: &Node, (start, end): Span) -> Result<bool> {
+        Ok(self.ends(node, &[start])?.binary_search(&end).is_ok())
+    }
+
+    fn looks(&self, node: &Node, at: usize, behind: bool) -> Result<bool> {
         if !behind {
-            return !self.ends(node, &[at]).is_empty();
+            return Ok(!self.ends(node, &[at])?.is_empty());
         }
-        let starts = (0..=at).rev().filter(|start| self.text.is_char_boundary(*start));
-        starts.into_iter().any(|start| self.ends(node, &[start]).binary_search(&at).is_ok())
+        for start in (0..=at).rev().filter(|start| self.text.is_char_boundary(*start)) {
+            if self.spans(node, (start, at))? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
-    fn repeat_ends(&self, node: &Node, min: u32, max: Option<u32>, from: &[usize]) -> Positions {
+    fn repeat_ends(&self, node: &Node, min: u32, max: Option<u32>, from: &[usize]) -> Result<Positions> {
         let mut places = from.to_vec();
         for _ in 0..min {
-            places = self.ends(node, &places);
+            places = self.ends(node, &places)?;
             if places.is_empty() {
-                return places;
+                return Ok(places);
             }
         }
         // Each round starts from the positions that the round before was the first to reach.
@@ -95,45 +112,40 @@ impl Matcher<'_> {
         let mut all = places.clone();
         let mut rounds = max.map_or(u32::MAX, |max| max.saturating_sub(min));
         while rounds > 0 && !places.is_empty() {
-            places = self.ends(node, &places);
+            places = self.ends(node, &places)?;
             places.retain(|at| seen.insert(*at));
             all.extend_from_slice(&places);
             rounds -= 1;
         }
         all.sort_unstable();
-        all
+        Ok(all)
     }
 
     /// Notes what the groups inside a node took, when the node matched exactly this span.
-    fn take_apart(&self, node: &Node, (start, end): Span, found: &mut [Option<Span>]) {
+    fn take_apart(&self, node: &Node, (start, end): Span, found: &mut [Option<Span>]) -> Result<()> {
         if !node.has_groups() {
-            return;
+            return Ok(());
         }
         match node {
             Node::Group(number, inner) => {
-                self.take_apart(inner, (start, end), found);
+                self.take_apart(inner, (start, end), found)?;
                 found[*number] = Some((start, end));
             }
             Node::Sequence(nodes) => {
-                let mut dead = FxHashSet::default();
-                let mut splits = Vec::with_capacity(nodes.len());
-                if self.split(nodes, start, end, &mut dead, &mut splits) {
-                    let mut from = start;
-                    for (node, to) in nodes.iter().zip(splits) {
-                        self.take_apart(node, (from, to), found);
-                        from = to;
-                    }
+                for (node, span) in nodes.iter().zip(self.split(nodes, (start, end))?) {
+                    self.take_apart(node, span, found)?;
                 }
             }
             Node::Choice(nodes) => {
-                let fits = |node: &&Node| self.ends(node, &[start]).binary_search(&end).is_ok();
-                if let Some(node) = nodes.iter().find(fits) {
-                    self.take_apart(node, (start, end), found);
+                for node in nodes {
+                    if self.spans(node, (start, end))? {
+                        return self.take_apart(node, (start, end), found);
+                    }
                 }
             }
             Node::Repeat { node: inner, min, max, greediness } => {
                 if *min == 0 && start == end {
-                    return;
+                    return Ok(());
                 }
                 let lazy = match greediness {
                     Greediness::Lazy => true,
@@ -143,49 +155,53 @@ impl Matcher<'_> {
                 let rounds =
                     Rounds { node: inner, min: (*min).max(1), max: max.unwrap_or(u32::MAX), lazy, end };
                 // Groups keep what the last round took.
-                if let Some(last) = self.last_round(&rounds, start) {
-                    self.take_apart(inner, last, found);
+                if let Some(last) = self.last_round(&rounds, start)? {
+                    self.take_apart(inner, last, found)?;
                 }
             }
             _ => {}
         }
+        Ok(())
     }
 
-    /// The ends of a sequence's parts, first part first, so that the last one ends at `end`.
-    fn split(
-        &self,
-        nodes: &[Node],
-        from: usize,
-        end: usize,
-        dead: &mut FxHashSet<(usize, usize)>,
-        splits: &mut Vec<usize>,
-    ) -> bool {
-        let Some((first, rest)) = nodes.split_first() else { return from == end };
-        if dead.contains(&(nodes.len(), from)) {
-            return false;
-        }
-        let mut ends = self.ends(first, &[from]);
-        ends.retain(|at| *at <= end);
-        if first.greedy() != Some(false) {
-            ends.reverse();
-        }
-        for at in ends {
-            splits.push(at);
-            if self.split(rest, at, end, dead, splits) {
-                return true;
+    /// The spans of a sequence's parts, each as long (or short) as it can be, the first one first. There are none without a match.
+    fn split(&self, nodes: &[Node], (start, end): Span) -> Result<Vec<Span>> {
+        let ends_of = |node: &Node, from: usize| -> Result<Positions> {
+            let mut ends = self.ends(node, &[from])?;
+            ends.retain(|at| *at <= end);
+            if node.greedy() == Some(false) {
+                ends.reverse();
             }
-            splits.pop();
+            Ok(ends)
+        };
+        let Some(first) = nodes.first() else { return Ok(vec![]) };
+        let mut tried: FxHashSet<(usize, usize)> = FxHashSet::default();
+        // Each open part: where it began, and the ends still to try, the best one last.
+        let mut open: Vec<(usize, Positions)> = vec![(start, ends_of(first, start)?)];
+        while let Some((_, ends)) = open.last_mut() {
+            interrupt::check(1)?;
+            let Some(at) = ends.pop() else {
+                open.pop();
+                continue;
+            };
+            match nodes.get(open.len()) {
+                Some(next) if tried.insert((open.len(), at)) => open.push((at, ends_of(next, at)?)),
+                None if at == end => {
+                    let starts = open.iter().map(|(from, _)| *from);
+                    return Ok(starts.clone().zip(starts.skip(1).chain([end])).collect());
+                }
+                _ => {}
+            }
         }
-        dead.insert((nodes.len(), from));
-        false
+        Ok(vec![])
     }
 
     /// The last of a repetition's rounds, each as long (or short) as it can be, the first one first. A round takes nothing only
     /// where the minimum count requires it.
-    fn last_round(&self, rounds: &Rounds<'_>, start: usize) -> Option<Span> {
+    fn last_round(&self, rounds: &Rounds<'_>, start: usize) -> Result<Option<Span>> {
         let mut dead: FxHashSet<(u32, usize)> = FxHashSet::default();
         // Each open round: where it began, and the ends still to try, the best one last.
-        let mut open: Vec<(usize, Positions)> = vec![(start, self.round_ends(rounds, 0, start))];
+        let mut open: Vec<(usize, Positions)> = vec![(start, self.round_ends(rounds, 0, start)?)];
         while let Some((from, ends)) = open.last_mut() {
             let from = *from;
             let Some(at) = ends.pop() else {
@@ -196,23 +212,23 @@ impl Matcher<'_> {
             };
             let done = open.len() as u32;
             if at == rounds.end && done >= rounds.min {
-                return Some((from, at));
+                return Ok(Some((from, at)));
             }
             let hopeless = rounds.max == u32::MAX && dead.contains(&(done.min(rounds.min), at));
             if done < rounds.max && !hopeless {
-                open.push((at, self.round_ends(rounds, done, at)));
+                open.push((at, self.round_ends(rounds, done, at)?));
             }
         }
-        None
+        Ok(None)
     }
 
-    fn round_ends(&self, rounds: &Rounds<'_>, done: u32, from: usize) -> Positions {
-        let mut ends = self.ends(rounds.node, &[from]);
+    fn round_ends(&self, rounds: &Rounds<'_>, done: u32, from: usize) -> Result<Positions> {
+        let mut ends = self.ends(rounds.node, &[from])?;
         ends.retain(|at| *at <= rounds.end && (*at > from || done < rounds.min));
         if rounds.lazy {
             ends.reverse();
         }
-        ends
+        Ok(ends)
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::tree::{Assertion, Greediness, Node, Set};
 use super::{Flags, invalid};
-use crate::Result;
+use crate::{Result, memory};
 
 /// Maximum number of repetitions in braces.
 const MAX_REPEATS: u32 = 255;
@@ -26,7 +26,7 @@ pub(super) fn parse(pattern: &str, flags: Flags) -> Result<(Node, usize)> {
     }
     let mut parser = Parser { rest: pattern, flags, groups: 0, closed: Vec::new(), depth: 0 };
     if flags.literal {
-        let nodes = pattern.chars().map(|c| parser.character(c)).collect();
+        let nodes = memory::collect(pattern.chars().map(|c| Ok(parser.character(c))))?;
         return Ok((Node::Sequence(nodes), 0));
     }
     let node = parser.choice()?;
@@ -126,6 +126,7 @@ impl Parser<'_> {
             if self.ends_branch() {
                 break;
             }
+            memory::check()?;
             let first = nodes.is_empty();
             let atom = self.atom(first)?;
             nodes.push(self.quantified(atom)?);

@@ -226,6 +226,22 @@ impl Node {
         matches!(self, Node::Group(..)) || self.children().iter().any(Node::has_groups)
     }
 
+    /// The ranges of characters and the operators that `write` prints.
+    pub(super) fn size(&self) -> usize {
+        let own = if let Node::Set(set) = self { set.0.len() } else { 1 };
+        own + self.children().iter().map(Node::size).sum::<usize>()
+    }
+
+    /// Estimates the states of the crate's automaton, which has a copy of a part for each counted repetition.
+    pub(super) fn states(&self) -> usize {
+        let parts = self.children().iter().map(Node::states).fold(1, usize::saturating_add);
+        match self {
+            Node::Set(set) => set.0.len(),
+            Node::Repeat { min, max, .. } => parts.saturating_mul(max.unwrap_or(*min).max(1) as usize),
+            _ => parts,
+        }
+    }
+
     pub(super) fn has_choice(&self) -> bool {
         matches!(self, Node::Choice(_)) || self.children().iter().any(Node::has_choice)
     }
@@ -247,8 +263,8 @@ impl Node {
         }
     }
 
-    /// Appends the pattern in the crate's notation.
-    pub(super) fn write(&self, out: &mut String) {
+    /// Appends the pattern in the crate's notation. With `captures`, its groups capture.
+    pub(super) fn write(&self, captures: bool, out: &mut String) {
         match self {
             Node::Empty => out.push_str("(?:)"),
             Node::Set(set) => set.write(out),
@@ -257,17 +273,17 @@ impl Node {
                 out.push_str("(?");
                 out.push_str(if *behind { "<" } else { "" });
                 out.push(if *negative { '!' } else { '=' });
-                node.write(out);
+                node.write(captures, out);
                 out.push(')');
             }
-            Node::Sequence(nodes) => nodes.iter().for_each(|node| node.write(out)),
+            Node::Sequence(nodes) => nodes.iter().for_each(|node| node.write(captures, out)),
             Node::Choice(nodes) => {
                 out.push_str("(?:");
                 for (at, node) in nodes.iter().enumerate() {
                     if at > 0 {
                         out.push('|');
                     }
-                    node.write(out);
+                    node.write(captures, out);
                 }
                 out.push(')');
             }
@@ -279,20 +295,20 @@ impl Node {
                     && !node.has_groups() =>
             {
                 out.push_str("(?:(?:");
-                node.write(out);
+                node.write(captures, out);
                 out.push_str(")*?");
-                group.write(out);
+                group.write(captures, out);
                 out.push_str(if *min == 0 { ")?" } else { ")" });
             }
             Node::Repeat { node, min, max, greediness } => {
                 out.push_str("(?:");
-                node.write(out);
+                node.write(captures, out);
                 out.push_str(&format!("){{{min},{}}}", max.map_or(String::new(), |max| max.to_string())));
                 out.push_str(if *greediness == Greediness::Lazy { "?" } else { "" });
             }
             Node::Group(_, node) => {
-                out.push('(');
-                node.write(out);
+                out.push_str(if captures { "(" } else { "(?:" });
+                node.write(captures, out);
                 out.push(')');
             }
             Node::Back { number, ignore_case: false } => out.push_str(&format!("(?:\\{number})")),

@@ -282,7 +282,7 @@ impl<'a> Io<'a> {
         )
     }
 
-    /// Like `to_text`, but fails with 53200 if the text would not fit.
+    /// Like `to_text`, but fails with 53200 or 54000 if the text would not fit. It is for values of any type.
     pub fn try_to_text(&self, ty: Oid, value: &Datum) -> Result<Option<String>> {
         let _memory = crate::memory::reserve_output(value)?;
         Ok(self.to_text(ty, value))
@@ -359,7 +359,10 @@ impl<'a> Io<'a> {
     /// `send`, which fails with 22P05 if the value has a character that the client's encoding lacks.
     #[inline]
     pub fn send_checked(&self, ty: Oid, value: &Datum, out: &mut Vec<u8>) -> Result<()> {
+        let is_container = matches!(value, Datum::Array(_) | Datum::Record(_));
+        let _memory = crate::memory::reserve(if is_container { crate::memory::bytes_of(value) } else { 0 })?;
         if self.fmt.client_encoding.converts() && ty != Oid::BYTEA {
+            let _memory = crate::memory::reserve_nested_output(value)?;
             let mut text = vec![];
             self.output(ty, value, &mut text);
             self.fmt.client_encoding.encode_tail(&mut text, 0)?;

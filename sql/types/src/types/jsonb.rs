@@ -18,7 +18,7 @@ mod value;
 pub use value::{Array, Number, Object, Value};
 
 use super::json::{self, Json};
-use crate::{Result, SqlError, SqlState};
+use crate::{Result, SqlError, SqlState, interrupt};
 use bytes::Bytes;
 use std::cmp::Ordering;
 
@@ -236,29 +236,47 @@ fn compare_nested(a: Value<'_>, b: Value<'_>) -> Ordering {
 }
 
 /// Whether `a` contains `b` (`a @> b`).
-pub fn contains(a: Value<'_>, b: Value<'_>) -> bool {
+pub fn contains(a: Value<'_>, b: Value<'_>) -> Result<bool> {
     match a {
         // A scalar is in an array, at the top only.
-        Value::Array(items) if !b.is_container() => items.iter().any(|item| contains_nested(item, b)),
+        Value::Array(items) if !b.is_container() => any_contains(items, b),
         _ => contains_nested(a, b),
     }
 }
 
-fn contains_nested(a: Value<'_>, b: Value<'_>) -> bool {
+fn any_contains(items: Array<'_>, wanted: Value<'_>) -> Result<bool> {
+    interrupt::check(items.len())?;
+    for item in items.iter() {
+        if contains_nested(item, wanted)? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+fn contains_nested(a: Value<'_>, b: Value<'_>) -> Result<bool> {
     match (a, b) {
         // Both are sorted, so one pass over each finds all keys.
         (Value::Object(a), Value::Object(b)) => {
             let mut own = a.iter();
-            b.iter().all(|(key, value)| {
-                let found = own.find(|(own, _)| own.len() > key.len() || *own == key);
-                found.is_some_and(|(own, found)| own.len() == key.len() && contains_nested(found, value))
-            })
+            for (key, value) in b.iter() {
+                match own.find(|(own, _)| own.len() > key.len() || *own == key) {
+                    Some((own, found)) if own.len() == key.len() && contains_nested(found, value)? => {}
+                    _ => return Ok(false),
+                }
+            }
+            Ok(true)
         }
         (Value::Array(a), Value::Array(b)) => {
-            b.iter().all(|wanted| a.iter().any(|item| contains_nested(item, wanted)))
+            for wanted in b.iter() {
+                if !any_contains(a, wanted)? {
+                    return Ok(false);
+                }
+            }
+            Ok(true)
         }
-        (Value::String(a), Value::String(b)) => a == b,
-        _ => compare_nested(a, b).is_eq(),
+        (Value::String(a), Value::String(b)) => Ok(a == b),
+        _ => Ok(compare_nested(a, b).is_eq()),
     }
 }
 
@@ -366,8 +384,8 @@ mod tests {
         for pair in sorted.windows(2) {
             assert_eq!(compare(value(pair[0]), value(pair[1])), Ordering::Less, "{pair:?}");
         }
-        assert!(contains(value("{\"a\": [1, 2], \"b\": 1}"), value("{\"a\": [2]}")));
-        assert!(contains(value("[1, 2]"), value("1")));
-        assert!(!contains(value("[[1]]"), value("1")));
+        assert!(contains(value("{\"a\": [1, 2], \"b\": 1}"), value("{\"a\": [2]}")).unwrap());
+        assert!(contains(value("[1, 2]"), value("1")).unwrap());
+        assert!(!contains(value("[[1]]"), value("1")).unwrap());
     }
 }

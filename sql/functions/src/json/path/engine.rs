@@ -8,6 +8,7 @@ use super::temporal::{self, Zone};
 use super::{convert, place};
 use crate::KernelContext;
 use crate::format::{DateTimeValue, Template};
+use sql_types::interrupt;
 use sql_types::types::json::Json;
 use sql_types::types::jsonpath::{Expr, Method, Operator, Path, Step};
 use sql_types::types::{Numeric, float};
@@ -180,6 +181,7 @@ impl Run<'_> {
     fn unwrapped(&self, expr: &Expr, scope: Scope<'_>) -> Found<Vec<OwnedItem>> {
         let mut found = Vec::new();
         self.walk(expr, scope, &mut |item| {
+            sql_types::memory::check().map_err(Failure::Hard)?;
             match item.value {
                 Json::Array(items) if self.path.lax => {
                     found.extend(items.iter().map(|item| (item.clone(), None)))
@@ -222,6 +224,7 @@ impl Run<'_> {
         unwrap: bool,
         sink: Sink<'_>,
     ) -> Found<Flow> {
+        interrupt::check(1).map_err(Failure::Hard)?;
         let Some((step, rest)) = steps.split_first() else { return sink(found) };
         let (item, lax) = (found.value, self.path.lax);
         let wants_elements = !matches!(
@@ -419,7 +422,9 @@ impl Run<'_> {
                 let alphabet = sql_types::regex::Alphabet::of(self.cx.default_collation().ctype);
                 self.any_pair(value, None, scope, &|value, _| match value {
                     (Json::String(text), None) => {
-                        Ok(sql_types::regex::like_regex(alphabet, pattern, flags, text).ok())
+                        sql_types::regex::like_regex(alphabet, pattern, flags, text)
+                            .map(Some)
+                            .map_err(Failure::Hard)
                     }
                     _ => Ok(None),
                 })
@@ -482,6 +487,7 @@ impl Run<'_> {
         let Some(rights) = right.map_or(Ok(Some(vec![(Json::Null, None)])), items)? else { return Ok(None) };
         let (mut any, mut unknown) = (false, false);
         for pair in lefts.iter().flat_map(|left| rights.iter().map(move |right| (left, right))) {
+            interrupt::check(1).map_err(Failure::Hard)?;
             match test(pair.0, pair.1)? {
                 Some(true) if self.path.lax => return Ok(Some(true)),
                 Some(true) => any = true,

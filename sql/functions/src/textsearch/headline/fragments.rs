@@ -1,6 +1,7 @@
 //! Headlines of several short extents: `MaxFragments`.
 
 use super::Headline;
+use sql_types::{Result, interrupt};
 
 /// An extent that begins and ends with words of the query.
 struct Extent {
@@ -13,11 +14,12 @@ struct Extent {
 }
 
 impl Headline<'_> {
-    pub(super) fn show_fragments(&mut self) {
-        let mut extents = self.extents();
+    pub(super) fn show_fragments(&mut self) -> Result<()> {
+        let mut extents = self.extents()?;
         let mut shown = 0;
         while shown < self.options.fragments {
             // The most words of the query, then the shortest.
+            interrupt::check(extents.len())?;
             let free = extents.iter().enumerate().filter(|(_, extent)| !extent.taken && extent.wanted > 0);
             let best = free.min_by_key(|(at, extent)| (std::cmp::Reverse(extent.wanted), extent.words, *at));
             let Some(best) = best.map(|(at, _)| at) else { break };
@@ -32,13 +34,14 @@ impl Headline<'_> {
         if shown == 0 {
             self.show_beginning();
         }
+        Ok(())
     }
 
     /// Every cover, cut where it is too long.
-    fn extents(&self) -> Vec<Extent> {
+    fn extents(&self) -> Result<Vec<Extent>> {
         let mut extents = Vec::new();
         let mut from = 0;
-        while let Some((first, last)) = self.cover(from, self.options.max_cover()) {
+        while let Some((first, last)) = self.cover(from, self.options.max_cover())? {
             let mut start = first;
             while start <= last {
                 let extent = self.next_extent(start, last);
@@ -47,7 +50,7 @@ impl Headline<'_> {
             }
             from = first + 1;
         }
-        extents
+        Ok(extents)
     }
 
     fn next_extent(&self, start: usize, last: usize) -> Extent {

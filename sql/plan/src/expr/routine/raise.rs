@@ -47,8 +47,9 @@ pub fn extra_check(session: &SessionInfo, check: &str) -> Option<&'static str> {
 }
 
 impl Env<'_> {
+    /// A text that does not fit in memory is left out.
     pub(super) fn shown(&self, (value, ty): &Value) -> Option<String> {
-        self.call.io().to_text(ty.oid, value)
+        self.call.io().try_to_text(ty.oid, value).unwrap_or_else(|_| Some("...".to_owned()))
     }
 
     /// A setting that is on or off; `None`: nobody has set it.
@@ -113,7 +114,8 @@ impl Machine {
             self.is_placed = true;
             return Err(error);
         }
-        let mut values = self.operands.drain(..).map(|value| env.shown(&value));
+        let values = self.operands.drain(..).map(|(value, ty)| env.call.io().try_to_text(ty.oid, &value));
+        let mut values = values.collect::<Result<Vec<_>>>()?.into_iter();
         let message = raise.format.split_first().map(|(first, rest)| {
             let mut message = first.clone();
             for (text, value) in rest.iter().zip(&mut values) {

@@ -1,7 +1,7 @@
 //! lquery: items with points between, each for some labels of a path: `*`, `*{2,3}`, `a`, `!a|b`, `a*{2}`.
 
 use super::{MAX_LABELS, Wanted, is_letter, reject_long, too_many, unexpected, unfinished};
-use crate::{Result, SqlError, SqlState};
+use crate::{Result, SqlError, SqlState, interrupt};
 use std::fmt::{Display, Formatter};
 
 /// A pattern over whole paths.
@@ -27,7 +27,7 @@ impl Item {
 
 impl Pattern {
     /// Whether the items can share out the labels among them.
-    pub fn matches(&self, labels: &[&str]) -> bool {
+    pub fn matches(&self, labels: &[&str]) -> Result<bool> {
         // Whether the items so far can end before a label.
         let mut ends = vec![false; labels.len() + 1];
         ends[0] = true;
@@ -41,6 +41,7 @@ impl Pattern {
             // Where the labels that the item takes begin.
             let mut run = 0;
             for (at, end) in ends.iter_mut().enumerate() {
+                interrupt::check(1 + item.variants.len())?;
                 if at > 0 && !item.takes(labels[at - 1]) {
                     run = at;
                 }
@@ -48,7 +49,7 @@ impl Pattern {
                 *end = at >= min && first <= at - min && sums[at - min + 1] > sums[first];
             }
         }
-        ends[labels.len()]
+        Ok(ends[labels.len()])
     }
 }
 
@@ -225,7 +226,11 @@ mod tests {
             ("foo_bar_baz", "foo_ba*%", true),
             ("A_B.c", "b%@.c", true),
         ] {
-            assert_eq!(parse(pattern).unwrap().matches(&labels(path)), expected, "{path} ~ {pattern}");
+            assert_eq!(
+                parse(pattern).unwrap().matches(&labels(path)).unwrap(),
+                expected,
+                "{path} ~ {pattern}"
+            );
         }
     }
 }

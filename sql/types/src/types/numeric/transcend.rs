@@ -4,7 +4,7 @@
 use super::arith::{MAX_DISPLAY_SCALE, MIN_SIGNIFICANT, division_by_zero};
 use super::{BASE, DIGIT_WIDTH, MAX_WEIGHT, Numeric, overflow};
 use crate::types::datum::NumericSign;
-use crate::{Result, SqlError, SqlState};
+use crate::{Result, SqlError, SqlState, interrupt};
 use num_bigint::{BigInt, BigUint, Sign};
 use num_traits::{One, Signed, ToPrimitive, Zero};
 
@@ -24,8 +24,9 @@ impl Fixed {
         Fixed { one: BigInt::from(10).pow(scale.max(0) as u32) }
     }
 
-    fn mul(&self, a: &BigInt, b: &BigInt) -> BigInt {
-        a * b / &self.one
+    fn mul(&self, a: &BigInt, b: &BigInt) -> Result<BigInt> {
+        interrupt::check(self.one.bits() as usize)?;
+        Ok(a * b / &self.one)
     }
 
     fn div(&self, a: &BigInt, b: &BigInt) -> BigInt {
@@ -33,7 +34,7 @@ impl Fixed {
     }
 
     /// e^x: halves the argument until the series converges fast, then squares back.
-    fn exp(&self, x: &BigInt) -> BigInt {
+    fn exp(&self, x: &BigInt) -> Result<BigInt> {
         let mut halvings = 0u32;
         let mut small = x.clone();
         while small.abs() * 64 > self.one {
@@ -42,7 +43,7 @@ impl Fixed {
         }
         let (mut sum, mut term, mut k) = (&self.one + &small, small.clone(), 2u32);
         loop {
-            term = self.mul(&term, &small) / k;
+            term = self.mul(&term, &small)? / k;
             if term.is_zero() {
                 break;
             }
@@ -50,25 +51,26 @@ impl Fixed {
             k += 1;
         }
         for _ in 0..halvings {
-            sum = self.mul(&sum, &sum);
+            sum = self.mul(&sum, &sum)?;
         }
-        sum
+        Ok(sum)
     }
 
     /// ln x for x > 0: takes square roots until x is near 1, then sums the series of atanh.
-    fn ln(&self, x: &BigInt) -> BigInt {
+    fn ln(&self, x: &BigInt) -> Result<BigInt> {
         let mut near = x.clone();
         let mut doublings = 0u32;
         let limit = &self.one / 16;
         while (&near - &self.one).abs() > limit {
+            interrupt::check(near.bits() as usize)?;
             near = (near * &self.one).sqrt();
             doublings += 1;
         }
         let ratio = self.div(&(&near - &self.one), &(&near + &self.one));
-        let square = self.mul(&ratio, &ratio);
+        let square = self.mul(&ratio, &ratio)?;
         let (mut sum, mut power, mut k) = (ratio.clone(), ratio, 3u32);
         loop {
-            power = self.mul(&power, &square);
+            power = self.mul(&power, &square)?;
             let term: BigInt = &power / k;
             if term.is_zero() {
                 break;
@@ -76,7 +78,7 @@ impl Fixed {
             sum += term;
             k += 2;
         }
-        sum << (doublings + 1)
+        Ok(sum << (doublings + 1))
     }
 }
 
@@ -128,11 +130,11 @@ fn check_logarithm(n: &Numeric) -> Result<()> {
 }
 
 /// ln of a finite positive value, in fixed point at `scale`.
-fn ln_fixed(n: &Numeric, scale: i32) -> BigInt {
+fn ln_fixed(n: &Numeric, scale: i32) -> Result<BigInt> {
     // A small value needs its own digits too, or nothing of it is left in fixed point.
     let extra = (-(n.weight + 1) * DIGIT_WIDTH).max(0) * 2;
-    let value = Fixed::new(scale + extra).ln(&signed(n, scale + extra));
-    value / BigInt::from(10).pow(extra as u32)
+    let value = Fixed::new(scale + extra).ln(&signed(n, scale + extra))?;
+    Ok(value / BigInt::from(10).pow(extra as u32))
 }
 
 /// PostgreSQL computes no powers of e from here on.
@@ -160,7 +162,7 @@ impl Numeric {
         }
         let scale =
             (MIN_SIGNIFICANT - ln_weight(self)).max(i32::from(self.scale)).clamp(0, MAX_DISPLAY_SCALE);
-        to_numeric(&ln_fixed(self, scale + GUARD), scale + GUARD, scale)
+        to_numeric(&ln_fixed(self, scale + GUARD)?, scale + GUARD, scale)
     }
 
     /// The logarithm of `self` to a base.
@@ -182,11 +184,11 @@ impl Numeric {
             .max(i32::from(self.scale))
             .clamp(0, MAX_DISPLAY_SCALE);
         let work = scale + GUARD + (-ln_weight(base)).max(0) * 2;
-        let divisor = ln_fixed(base, work);
+        let divisor = ln_fixed(base, work)?;
         if divisor.is_zero() {
             return Err(division_by_zero());
         }
-        to_numeric(&Fixed::new(work).div(&ln_fixed(self, work), &divisor), work, scale)
+        to_numeric(&Fixed::new(work).div(&ln_fixed(self, work)?, &divisor), work, scale)
     }
 
     pub fn power(&self, exponent: &Numeric) -> Result<Numeric> {
@@ -205,7 +207,7 @@ impl Numeric {
         let base = self.abs();
         // PostgreSQL's estimate has eight digits: it decides the scale where the result is near a power of ten.
         let places = (8 - ln_weight(&base)).max(0);
-        let ln = rounded(rounded(approximate_ln(&base), places) * approximate(exponent), places);
+        let ln = rounded(rounded(approximate_ln(&base)?, places) * approximate(exponent), places);
         if ln.abs() > MAX_RESULT * 3.01 {
             return if ln > 0.0 { Err(overflow()) } else { Ok(Numeric::zero(MAX_DISPLAY_SCALE as u16)) };
         }
@@ -217,17 +219,17 @@ impl Numeric {
         // The exponent's size and the result's size both cost digits of ln(base).
         let work = scale + GUARD + weight.max(0) + (exponent.weight + 1).max(0) * DIGIT_WIDTH;
         let fixed = Fixed::new(work);
-        let power = fixed.mul(&ln_fixed(&base, work), &signed(exponent, work));
-        let value = to_numeric(&fixed.exp(&power), work, scale)?;
+        let power = fixed.mul(&ln_fixed(&base, work)?, &signed(exponent, work))?;
+        let value = to_numeric(&fixed.exp(&power)?, work, scale)?;
         Ok(if negative { value.negate() } else { value })
     }
 }
 
 /// ln in double precision, for values beyond a double's range too.
-fn approximate_ln(n: &Numeric) -> f64 {
+fn approximate_ln(n: &Numeric) -> Result<f64> {
     let scale = 20 + (-(n.weight + 1) * DIGIT_WIDTH).max(0) - ln_weight(n).min(0);
-    let ln = ln_fixed(n, scale);
-    approximate(&Numeric::from_scaled(ln.is_negative(), ln.magnitude(), scale))
+    let ln = ln_fixed(n, scale)?;
+    Ok(approximate(&Numeric::from_scaled(ln.is_negative(), ln.magnitude(), scale)))
 }
 
 /// e^x rounded to a scale; 22003 when it is too large.
@@ -240,7 +242,7 @@ fn exp_to(x: &Numeric, scale: i32) -> Result<Numeric> {
         return Ok(Numeric::zero(scale as u16));
     }
     let work = scale + GUARD + size.max(0.0) as i32 + (-size).max(0.0) as i32;
-    to_numeric(&Fixed::new(work).exp(&signed(x, work)), work, scale)
+    to_numeric(&Fixed::new(work).exp(&signed(x, work))?, work, scale)
 }
 
 /// A value to some decimal places, as far as a double has them.
