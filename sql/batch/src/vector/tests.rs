@@ -131,7 +131,7 @@ fn catalog_with(locale: &str) -> CatalogSnapshot {
     use crate::catalog::{DatabaseDescriptor, DatabaseLocale, Descriptor};
     let locale = DatabaseLocale { collate: locale.into(), ctype: locale.into(), icu: None, builtin: None };
     let database = DatabaseDescriptor { oid: DatabaseDescriptor::TEMPLATE1, locale, ..Default::default() };
-    CatalogSnapshot::of(database.oid, [Descriptor::Database(database)])
+    CatalogSnapshot::of(database.oid, std::iter::once(Descriptor::Database(database)))
 }
 
 fn functions() -> Vec<&'static ProcRow> {
