@@ -8,6 +8,7 @@ use super::run::{lock_tables, run_now};
 use sql::info::SessionInfo;
 use sql::session::portals::Format;
 use sql::session::retry;
+use sql::session::transaction::Sent;
 use sql::session::{Portal, Prepared, Session, run};
 use sql::types::Datum;
 use sql::{Oid, SqlError, SqlState};
@@ -129,7 +130,8 @@ impl Connection {
         };
         let max_rows = max_rows.filter(|_| may_suspend(&name, &portal));
         let mut pending = None;
-        let outcome = retry::run_until_sync(self, &mut portal, max_rows, &mut pending).await?;
+        let sent = if self.input.is_sync_next() { Sent::Last } else { Sent::InPipeline };
+        let outcome = retry::run_until_sync(self, &mut portal, max_rows, sent, &mut pending).await?;
         self.pending_commit = pending;
         match outcome {
             Ok(()) => {

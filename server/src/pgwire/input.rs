@@ -120,6 +120,16 @@ impl Input {
         self.frame().ok()?
     }
 
+    /// Whether a Sync has arrived with nothing before it but Close and Flush, so that no further statement joins the transaction.
+    pub(super) fn is_sync_next(&self) -> bool {
+        let mut rest = &self.bytes[self.start..];
+        while let [kind::CLOSE | kind::FLUSH, a, b, c, d, ..] = *rest {
+            let length = u32::from_be_bytes([a, b, c, d]) as usize;
+            rest = rest.get(1 + length..).unwrap_or_default();
+        }
+        rest.first() == Some(&kind::SYNC)
+    }
+
     /// Extends the last frame, a CopyData, by the whole ones that follow it in the buffer. Many clients send one for each row.
     pub(super) fn join_copy_data(&mut self, frame: &mut Frame) {
         while let [kind::COPY_DATA, a, b, c, d, ..] = self.bytes[self.start..] {
@@ -223,6 +233,20 @@ mod tests {
             input.join_copy_data(&mut frame);
             assert_eq!(input.body(&frame), b"abc");
             assert_eq!(input.take_unread(), rest);
+        }
+    }
+
+    #[test]
+    fn only_close_and_flush_may_precede_the_next_sync() {
+        for (bytes, expected) in [
+            (&b"S\0\0\0\x04"[..], true),
+            (b"C\0\0\0\x06P\0H\0\0\0\x04S\0\0\0\x04", true),
+            (b"", false),
+            (b"H\0\0\0\x04", false),
+            (b"C\0\0\0\x09S", false),
+            (b"E\0\0\0\x09\0\0\0\0\0S\0\0\0\x04", false),
+        ] {
+            assert_eq!(Input::of(bytes).is_sync_next(), expected, "{bytes:?}");
         }
     }
 

@@ -3,7 +3,7 @@
 use super::lifecycle::Session;
 use crate::privilege::member::{SIGNAL_BACKEND, has_privileges_of, is_superuser};
 use crate::shared::Signal;
-use crate::syntax::alone::runs_alone;
+use crate::syntax::alone::{outlasts_rollback, runs_alone};
 use crate::syntax::ddl::{AlterAction, ObjectKind};
 use crate::syntax::{Body, DdlStatement, Statement};
 use crate::{Oid, Result, SqlError, SqlState};
@@ -20,8 +20,10 @@ impl Session {
     /// What some DDL statements require: no enclosing transaction block, and no session in a database that it drops, copies or renames.
     pub(super) fn check_alone<'a>(&'a mut self, statement: &'a Statement) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
-            if let Some(what) = runs_alone(statement) {
-                self.txn.prevent_block(what)?;
+            match runs_alone(statement) {
+                Some(what) if outlasts_rollback(statement) => self.txn.require_own_transaction(what)?,
+                Some(what) => self.txn.prevent_block(what)?,
+                None => {}
             }
             let Body::OwnDdl(definition) = &statement.body else { return Ok(()) };
             match &**definition {
@@ -40,7 +42,9 @@ impl Session {
                     let (info, name) =
                         (self.info()?, names.first().and_then(|name| name.0.last()?.as_ident()));
                     match name.and_then(|name| info.catalog.subscription_named(&name.value)) {
-                        Some(it) if it.slot.is_some() => self.txn.prevent_block("DROP SUBSCRIPTION"),
+                        Some(it) if it.slot.is_some() => {
+                            self.txn.require_own_transaction("DROP SUBSCRIPTION")
+                        }
                         _ => Ok(()),
                     }
                 }

@@ -249,6 +249,7 @@ impl Session {
         max_rows: Option<u64>,
         sink: &mut dyn RowSink,
     ) -> Result<Step> {
+        self.txn.enter_statement();
         loop {
             match std::mem::replace(&mut portal.state, PortalState::Done) {
                 PortalState::Ready { prepared, params } => {

@@ -1,26 +1,16 @@
 //! Statements that change catalog entries in several steps: the session waits for their job.
 
 use super::lifecycle::Session;
-use super::simple::is_alone;
 use crate::access::Steps;
 use crate::log::audit::Outcome;
-use crate::plan::{Plan, PlanKind};
+use crate::shared::JobRecord;
 use crate::shared::peers::{MetaLeader, SessionJobs};
-use crate::shared::{JobRecord, Phase};
 use crate::{Result, SqlState, jobs};
 use futures::future::BoxFuture;
 use std::pin::pin;
 use std::sync::Arc;
 
 impl Session {
-    /// Whether a schema change is alone in its transaction: then it may leave work for after the commit.
-    pub(super) fn is_alone(&self, plan: &Plan) -> bool {
-        let PlanKind::Ddl(statement) = &plan.kind else { return false };
-        self.txn.phase == Phase::Implicit
-            && is_alone(statement)
-            && self.txn.handle.as_ref().is_some_and(|handle| handle.is_untouched())
-    }
-
     /// Commits the statement's transaction and runs its jobs. A job that fails or is cancelled also cancels the later ones. If
     /// the session ends, the jobs continue without it.
     pub(super) fn finish_steps(&mut self) -> BoxFuture<'_, Result<()>> {

@@ -13,6 +13,7 @@ use super::lifecycle::{Session, Step};
 use super::portals::{Portal, PortalState};
 use super::run;
 use super::statements::Prepared;
+use super::transaction::{Extent, Sent};
 use crate::access::newest::Restart;
 use crate::access::{MayEnd, Progress, RowSink, Steps};
 use crate::plan::{Plan, PlanKind};
@@ -103,14 +104,22 @@ pub async fn run_until_sync(
     frontend: &mut impl Frontend,
     portal: &mut Portal,
     max_rows: Option<u64>,
+    sent: Sent,
     pending: &mut Option<PendingCommit>,
 ) -> io::Result<Result<()>> {
+    frontend.session().txn.sent = sent;
     let rows_start = frontend.position();
     let mut retries = 0;
     loop {
         let spare = if retries < MAX_SERIALIZATION_RETRIES { frontend.session().spare(portal) } else { None };
         let error = match frontend.run(portal, max_rows).await? {
             Ok(step) => {
+                let session = frontend.session();
+                if (sent, session.txn.extent) == (Sent::InPipeline, Extent::Whole)
+                    && let Err(error) = Box::pin(session.finish(true)).await
+                {
+                    return Ok(Err(error));
+                }
                 let spare = spare.filter(|_| matches!(step, Step::Done(_)));
                 frontend.complete(step);
                 let response_end = frontend.position().at;
@@ -222,7 +231,8 @@ impl Session {
         sink: &mut dyn RowSink,
     ) -> Result<Step> {
         let mut replans = 0;
-        let alone = self.txn.phase == Phase::Implicit && !self.txn.has_queried;
+        let alone =
+            self.txn.phase == Phase::Implicit && !self.txn.has_queried && self.txn.sent != Sent::WithOthers;
         self.entry.handle.show_query_id(self.query_id(&prepared));
         let waited = self.wants_capture(&prepared).then(|| self.lock_wait_time());
         loop {
@@ -289,7 +299,8 @@ impl Session {
         sink: &'a mut dyn RowSink,
     ) -> BoxFuture<'a, Result<Progress>> {
         Box::pin(async move {
-            let may_take_steps = self.is_alone(plan);
+            // A job begins with a commit, which must not include or precede other statements of the transaction.
+            let may_take_steps = self.txn.extent == Extent::Whole;
             for tries in 1..=MAX_TRIES {
                 // A restart releases the locks that were waited for, so the last attempt continues instead.
                 if tries < MAX_TRIES {

@@ -5,6 +5,7 @@ use super::plan_cache::{Known, is_lasting};
 use super::portals::Portal;
 use super::run;
 use super::statements::Prepared;
+use super::transaction::Sent;
 use crate::error::Notice;
 use crate::info::SessionInfo;
 use crate::plan::{PlanContext, QueryPlan, has_failing_constant};
@@ -32,6 +33,8 @@ impl Session {
             self.txn.check_not_failed()?;
         }
         self.portals.remove("");
+        let has_several = statements.as_ref().is_ok_and(|statements| statements.len() > 1);
+        self.txn.sent = if has_several { Sent::WithOthers } else { Sent::Last };
         statements
     }
 
@@ -60,6 +63,7 @@ impl Session {
         let portal = self.open_with_literals(prepared, &literals)?;
         self.portals.remove("");
         self.info.objects.set_in_portal(false);
+        self.txn.sent = Sent::Last;
         Some(portal)
     }
 

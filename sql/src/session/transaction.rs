@@ -27,6 +27,27 @@ pub struct NamedSavepoint {
     pub modes: Modes,
 }
 
+/// How the client has sent a statement.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Sent {
+    /// It is a whole query string, or Sync follows it.
+    Last,
+    /// The client may execute more statements before its Sync.
+    InPipeline,
+    /// Its query string has other statements, which PostgreSQL treats as a transaction block.
+    WithOthers,
+}
+
+/// How much of its transaction the running statement is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Extent {
+    /// The transaction ends with the statement, so the statement may commit by itself.
+    Whole,
+    /// It begins a pipeline.
+    First,
+    Part,
+}
+
 /// The transaction of one session.
 pub struct SessionTxn {
     pub(super) phase: Phase,
@@ -42,6 +63,8 @@ pub struct SessionTxn {
     pub(super) has_queried: bool,
     /// A utility statement such as SET or NOTIFY has run in it. A retry of a later statement would lose its effect.
     pub(super) has_run_utility: bool,
+    pub(super) sent: Sent,
+    pub(super) extent: Extent,
     /// The value of `GUARD`. Unlike a setting, it survives an error and a rollback to a savepoint.
     pub(super) is_guarded: bool,
     /// The address of the plan that was analysed last, if it needed no table locks then.
@@ -71,6 +94,8 @@ impl Default for SessionTxn {
             start: 0,
             has_queried: false,
             has_run_utility: false,
+            sent: Sent::Last,
+            extent: Extent::Part,
             is_guarded: false,
             unlocked_plan: None,
             is_plan_outdated: false,
@@ -134,15 +159,38 @@ impl SessionTxn {
         ))
     }
 
-    /// 25001 inside one, for statements that cannot be undone.
-    pub fn prevent_block(&self, statement: &str) -> Result<()> {
-        if !self.in_block() {
-            return Ok(());
+    /// Determines the `Extent` of a statement that is about to run.
+    pub(super) fn enter_statement(&mut self) {
+        let is_first = self.phase == Phase::Implicit && !self.has_queried && !self.has_run_utility;
+        self.extent = match self.sent {
+            Sent::Last if is_first => Extent::Whole,
+            Sent::InPipeline if is_first => Extent::First,
+            _ => Extent::Part,
+        };
+    }
+
+    /// 25001 inside a block. At the start of a pipeline the statement becomes a transaction of its own, as in PostgreSQL.
+    pub fn prevent_block(&mut self, statement: &str) -> Result<()> {
+        if self.in_block() {
+            return Err(inside_block(statement));
         }
-        Err(SqlError::new(
-            SqlState::ACTIVE_SQL_TRANSACTION,
-            format!("{statement} cannot run inside a transaction block"),
-        ))
+        if self.extent == Extent::First {
+            self.extent = Extent::Whole;
+        }
+        Ok(())
+    }
+
+    /// As `prevent_block`, for a statement that no rollback undoes. It may not share an implicit transaction either.
+    pub(super) fn require_own_transaction(&mut self, statement: &str) -> Result<()> {
+        self.prevent_block(statement)?;
+        match (self.extent, self.sent) {
+            (Extent::Whole, _) => Ok(()),
+            (_, Sent::WithOthers) => Err(inside_block(statement)),
+            _ => Err(SqlError::new(
+                SqlState::ACTIVE_SQL_TRANSACTION,
+                format!("{statement} cannot be executed within a pipeline"),
+            )),
+        }
     }
 
     /// The newest savepoint of that name; 3B001 when there is none.
@@ -154,4 +202,9 @@ impl SessionTxn {
             )
         })
     }
+}
+
+fn inside_block(statement: &str) -> SqlError {
+    let message = format!("{statement} cannot run inside a transaction block");
+    SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, message)
 }

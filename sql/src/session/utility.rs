@@ -185,7 +185,7 @@ impl Session {
     async fn discard(&mut self, what: Discard) -> Result<Outcome> {
         match what {
             Discard::All => {
-                self.txn.prevent_block("DISCARD ALL")?;
+                self.txn.require_own_transaction("DISCARD ALL")?;
                 self.portals.remove_named();
                 self.statements.remove_named();
                 self.settings.reset_all();

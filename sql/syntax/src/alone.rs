@@ -17,6 +17,21 @@ pub fn body_may_end(body: &str) -> bool {
     words.any(|word| ["commit", "rollback", "call"].iter().any(|end| word.eq_ignore_ascii_case(end)))
 }
 
+/// Whether DDL that `runs_alone` commits in steps or changes another server. The rest is undone with its transaction.
+pub fn outlasts_rollback(statement: &Statement) -> bool {
+    match &statement.body {
+        Body::Ddl(ast) => matches!(&**ast, Ast::CreateIndex(create) if create.concurrently),
+        Body::OwnDdl(definition) => matches!(
+            &**definition,
+            DdlStatement::CreateSubscription(_)
+                | DdlStatement::Alter { .. }
+                | DdlStatement::Drop { concurrently: true, .. }
+                | DdlStatement::Reindex { concurrently: true, .. }
+        ),
+        _ => false,
+    }
+}
+
 /// The name of a statement that runs outside transaction blocks only.
 pub fn runs_alone(statement: &Statement) -> Option<&'static str> {
     match &statement.body {

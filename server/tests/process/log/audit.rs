@@ -83,6 +83,7 @@ async fn backups_and_restores_have_their_lines() {
         "BACKUP DATABASE b TO '$'",
         "BEGIN; RESTORE TABLE a AS b FROM '$'; ROLLBACK",
         "DROP BACKUP SCHEDULE IF EXISTS s; SELECT 1 / 0",
+        "DROP BACKUP SCHEDULE IF EXISTS s",
     ] {
         drop(client.batch_execute(&statement.replace('$', backup_dir.path().to_str().unwrap())).await);
     }
@@ -92,6 +93,7 @@ async fn backups_and_restores_have_their_lines() {
             "BACKUP | committed | -",
             "- | failed | 3D000",
             "RESTORE TABLE | rolled back | -",
+            "- | failed | 25001",
             "DROP BACKUP SCHEDULE | committed | -",
         ]
     );

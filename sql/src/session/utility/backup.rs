@@ -59,7 +59,7 @@ impl Session {
 
     async fn run_backup(&mut self, what: &BackupStatement, info: &Arc<SessionInfo>) -> Result<Outcome> {
         let (node, session, tag) = (&self.node, &self.entry.handle, what.tag());
-        self.txn.prevent_block(tag)?;
+        self.txn.require_own_transaction(tag)?;
         let backups = granted(&node.options.backups, info.superuser, tag)?;
         if self.txn.modes.read_only
             && !matches!(what, BackupStatement::Take { .. } | BackupStatement::Show(_))

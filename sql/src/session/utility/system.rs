@@ -36,7 +36,7 @@ impl Session {
 
     /// With PostgreSQL's errors, in its order.
     fn alteration(&mut self, alter: &AlterSystem) -> Result<Alteration> {
-        self.txn.prevent_block(TAG)?;
+        self.txn.require_own_transaction(TAG)?;
         let AlterSystem::One { name, values } = alter else {
             self.require_superuser("perform ALTER SYSTEM RESET ALL")?;
             return Ok(Alteration::ResetAll);

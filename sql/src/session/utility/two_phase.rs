@@ -108,7 +108,7 @@ impl Session {
             Ending::Commit => "COMMIT PREPARED",
             Ending::Rollback => "ROLLBACK PREPARED",
         };
-        self.txn.prevent_block(command)?;
+        self.txn.require_own_transaction(command)?;
         let info = self.info()?;
         let may = Finisher { role: info.role, superuser: info.superuser, database: info.database };
         let (node, gid) = (self.node.clone(), gid.to_owned());
