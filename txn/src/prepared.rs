@@ -98,8 +98,8 @@ impl Transaction {
             self.db.close_span(&required.span, now, None).await?;
             check_span(&self.db, required, now, &is_own).await?;
         }
-        // From here on locks keep new rows out.
-        self.required_spans.retain(|required| required.may_change == MayChange::Nothing);
+        // From here on the caller's locks keep new rows out.
+        self.required_spans.clear();
         self.required = required;
         self.verify_reads().await
     }
@@ -136,6 +136,8 @@ impl Transaction {
     /// Commits a detached transaction, to which more may have been written since its `serialized`. After an error it is as the
     /// serialized state has it, and all the time it has held its locks. `Error::OutcomeUnknown`: it may have happened.
     pub async fn commit_detached(&mut self, serialized: &[u8]) -> Result<Commit> {
+        // A state that an older build has stored may require spans. No lock keeps their rows from being deleted.
+        self.required_spans.clear();
         // An attempt under an earlier lease may have been rolled back.
         let floor = self.db.backend.leader().map(|leader| leader.lease().floor());
         let required = Vec::from_iter(self.locks.iter().map(|held| held.require));

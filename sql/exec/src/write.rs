@@ -32,7 +32,7 @@ pub mod source;
 pub mod trigger;
 
 pub use bulk::{BulkRows, Taken, first_taken};
-pub use deferred::check_waiting;
+pub use deferred::{check_for_prepare, check_waiting};
 pub use foreign_key::{check_all_references, reject_leaving};
 pub use modify::CopiedRows;
 pub(crate) use modify::integer_of;

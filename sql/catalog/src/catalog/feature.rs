@@ -40,6 +40,9 @@ pub const PREPARED_SERIALIZABLE: Feature = Feature { name: "prepared-serializabl
 /// Older builds would commit a prepared transaction without the parts of its state that lie with its tables.
 pub const PREPARED_IN_TABLES: Feature = Feature { name: "prepared-in-tables", is_in: |_, _| false };
 
+/// Older builds would commit a row that conflicts with one of a prepared transaction under an exclusion constraint.
+pub const EXCLUSION_CLAIMS: Feature = Feature { name: "exclusion-claims", is_in: |_, _| false };
+
 /// Older builds would ignore the settings that ALTER SYSTEM has stored.
 pub const SYSTEM_SETTINGS: Feature = Feature { name: "alter-system", is_in: |_, _| false };
 
@@ -318,6 +321,7 @@ pub const FEATURES: &[Feature] = &[
     INDEX_COLLATIONS,
     PREPARED_SERIALIZABLE,
     PREPARED_IN_TABLES,
+    EXCLUSION_CLAIMS,
     SYSTEM_SETTINGS,
     SPAN_SETS,
     SPAN_MOVES,

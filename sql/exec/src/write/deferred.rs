@@ -7,8 +7,19 @@ use crate::access::{ExecContext, Timing};
 use crate::expr::CallContext;
 use crate::expr::EvalContext;
 
-/// Checks the pending constraints that are no longer deferred; with `all`, everything: the transaction ends.
+/// Checks the pending constraints that are no longer deferred; with `all`, everything: the transaction commits.
 pub async fn check_waiting(cx: &mut ExecContext<'_>, all: bool) -> Result<()> {
+    check_due(cx, all).await?;
+    if all { exclusion::require(cx).await } else { Ok(()) }
+}
+
+/// Checks everything, for a transaction that is about to be prepared.
+pub async fn check_for_prepare(cx: &mut ExecContext<'_>) -> Result<()> {
+    check_due(cx, true).await?;
+    exclusion::claim_rows(cx).await
+}
+
+async fn check_due(cx: &mut ExecContext<'_>, all: bool) -> Result<()> {
     check_keys(cx, all).await?;
     if !cx.txn.constraints.has_waiting_triggers() {
         return Ok(());
@@ -49,8 +60,7 @@ async fn check_keys(cx: &mut ExecContext<'_>, all: bool) -> Result<()> {
     }
     cx.txn.constraints.waiting = remaining;
     shared_key::settle(cx, 0, all).await?;
-    exclusion::check_deferrable(cx, 0, all).await?;
-    if all { exclusion::require(cx).await } else { Ok(()) }
+    exclusion::check_deferrable(cx, 0, all).await
 }
 
 async fn settle_keys(cx: &mut ExecContext<'_>, keys: &[Missing]) -> Result<()> {

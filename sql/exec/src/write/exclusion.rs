@@ -5,6 +5,12 @@
 //! the transaction commits, the places where conflicts could appear are read once more and required to stay as they are: so of
 //! two rows that do not know of each other only one gets through. While it commits, a transaction holds the group of rows that
 //! are equal to its own, so that no transaction fails because of a neighbouring row.
+//!
+//! A prepared transaction must be able to commit, and may stay for long. It requires and holds none of that, but leaves `claims`.
+
+mod claims;
+
+pub(super) use claims::claim_rows;
 
 use crate::access::deferred::Excluded;
 use crate::access::orphan::Orphans;
@@ -19,6 +25,7 @@ use crate::shared::pending_rows::PendingRow;
 use crate::table::{Exclusion, IndexCodec, IndexSource, TableCodec, push_key};
 use crate::types::Datum;
 use crate::{Result, SqlError, SqlState, txn_error};
+use claims::Claims;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use storage::engine::{Direction, Span};
@@ -29,6 +36,8 @@ use txn::{Key, KvBlock, LockMode, ReadView, WaitPolicy};
 const FIRST_ENTRIES: usize = 4;
 const MORE_ENTRIES: usize = 256;
 const BLOCK_BYTES: usize = 256 << 10;
+/// So many rows of a transaction look for claims when they are written, which costs a scan each. All do at the commit.
+const MAX_EARLY_CLAIM_CHECKS: usize = 1000;
 
 /// A row as one constraint sees it.
 pub struct Candidate<'c> {
@@ -169,7 +178,7 @@ impl<'c> Candidate<'c> {
             let next = match &found {
                 Some(conflict) if awaited.contains(&conflict.row) => return Ok(found),
                 Some(conflict) => conflict.row.clone(),
-                None => match self.pending(cx, eval, &awaited).await? {
+                None => match self.pending(cx, (&view, eval), &awaited).await? {
                     Some(entry) => entry,
                     None => return Ok(None),
                 },
@@ -192,9 +201,14 @@ impl<'c> Candidate<'c> {
     async fn pending(
         &self,
         cx: &mut ExecContext<'_>,
-        eval: &EvalContext<'_>,
+        (view, eval): (&ReadView, &EvalContext<'_>),
         awaited: &[Key],
     ) -> Result<Option<Key>> {
+        if cx.txn.constraints.excluded.len() < MAX_EARLY_CLAIM_CHECKS
+            && let Some(entry) = Claims::read(view, self.group()?).await?.conflict(self, eval, awaited)?
+        {
+            return Ok(Some(entry));
+        }
         let owner = cx.txn.open(cx.node).number();
         cx.node
             .pending_rows
@@ -359,19 +373,11 @@ pub(super) async fn require(cx: &mut ExecContext<'_>) -> Result<()> {
     }
     let (info, catalog) = (cx.info.clone(), cx.txn.catalog().shared().clone());
     let eval = EvalContext { call: CallContext::new(&info, &catalog), params: &[] };
-    let mut groups: BTreeMap<Key, Vec<Candidate<'_>>> = BTreeMap::new();
-    for excluded in rows.iter() {
-        let Some(values) = written(cx, &excluded.codec, &excluded.row).await? else { continue };
-        let candidate = Candidate::new(&excluded.codec, excluded.index, &excluded.row, &values, &eval)?;
-        let Some(candidate) = candidate else { continue };
-        groups.entry(Key::copy_from_slice(candidate.group()?)).or_default().push(candidate);
-    }
-    // In their order, so that two commits cannot wait for each other.
-    for group in groups.keys() {
-        cx.txn.open(cx.node).lock_prefix(group, info.lock_timeout()).await.map_err(txn_error)?;
-    }
-    let view = cx.txn.fresh_view(cx.node).await?;
-    for candidates in groups.into_values() {
+    let groups = grouped(cx, &rows, &eval).await?;
+    lock_groups(cx, &groups).await?;
+    let (view, claims) = view_without_claims(cx, &groups, &eval).await?;
+    for (candidates, claims) in groups.into_values().zip(claims) {
+        claims.require(cx, view.ts()).await?;
         cx.cancel.check()?;
         let mut read: Option<Span> = None;
         for candidate in candidates {
@@ -389,4 +395,55 @@ pub(super) async fn require(cx: &mut ExecContext<'_>) -> Result<()> {
         }
     }
     Ok(())
+}
+
+/// New rows, by what their entries begin with (`Candidate::group`).
+type Groups<'c> = BTreeMap<Key, Vec<Candidate<'c>>>;
+
+async fn grouped<'c>(
+    cx: &mut ExecContext<'_>,
+    rows: &'c [Excluded],
+    eval: &EvalContext<'_>,
+) -> Result<Groups<'c>> {
+    let mut groups = Groups::new();
+    for excluded in rows {
+        let Some(values) = written(cx, &excluded.codec, &excluded.row).await? else { continue };
+        let candidate = Candidate::new(&excluded.codec, excluded.index, &excluded.row, &values, eval)?;
+        let Some(candidate) = candidate else { continue };
+        groups.entry(Key::copy_from_slice(candidate.group()?)).or_default().push(candidate);
+    }
+    Ok(groups)
+}
+
+/// In their order, so that two commits cannot wait for each other.
+async fn lock_groups(cx: &mut ExecContext<'_>, groups: &Groups<'_>) -> Result<()> {
+    for group in groups.keys() {
+        cx.txn.open(cx.node).lock_prefix(group, cx.info.lock_timeout()).await.map_err(txn_error)?;
+    }
+    Ok(())
+}
+
+/// Waits for the prepared transactions whose rows conflict with these. Returns a view from after that, with its claims for each group.
+async fn view_without_claims(
+    cx: &mut ExecContext<'_>,
+    groups: &Groups<'_>,
+    eval: &EvalContext<'_>,
+) -> Result<(ReadView, Vec<Claims>)> {
+    let mut awaited: Vec<Key> = vec![];
+    'again: loop {
+        let (view, mut all) = (cx.txn.fresh_view(cx.node).await?, vec![]);
+        for (group, candidates) in groups {
+            cx.cancel.check()?;
+            let claims = Claims::read(&view, group).await?;
+            for candidate in candidates {
+                if let Some(entry) = claims.conflict(candidate, eval, &awaited)? {
+                    candidate.wait_for(cx, &entry, LockMode::Share).await?;
+                    awaited.push(entry);
+                    continue 'again;
+                }
+            }
+            all.push(claims);
+        }
+        return Ok((view, all));
+    }
 }

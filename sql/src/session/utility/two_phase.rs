@@ -62,7 +62,9 @@ impl Session {
     }
 
     async fn make_preparable(&mut self) -> Result<()> {
-        self.check_deferred().await?;
+        if self.txn.handle.as_ref().is_some_and(|handle| handle.constraints.has_waiting()) {
+            Box::pin(self.with_context(async |cx| crate::exec::write::check_for_prepare(cx).await)).await?;
+        }
         self.check_preparable()?;
         match &mut self.txn.handle {
             Some(handle) => crate::commit_mark::lock_fences(handle.begin(&self.node)).await,
