@@ -26,6 +26,10 @@ async fn a_ctid_hides_its_key_and_never_silently_misses() {
         "7"
     );
     assert_eq!(failure(&client, "delete from guess where ctid = '(1500000000,1)'").await, "55000");
+    assert_eq!(
+        failure(&client, "delete from guess where ctid = any ('{\"(0,1)\",\"(0,2)\"}')").await,
+        "55000"
+    );
     assert_eq!(failure(&client, "select from guess where ctid >= '(1100000000,0)'").await, "55000");
 
     let later_range = "explain analyze select * from guess where ctid between '(9,0)' and '(18,0)'";

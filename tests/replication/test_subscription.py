@@ -1,5 +1,7 @@
 """PhantomDB copies and follows a publisher."""
 
+import contextlib
+
 from servers import POSTGRES_18, Cluster, Phantom, Postgres
 from subscriber import PROGRESS, SubscriberCase
 from support import long, shared
@@ -56,6 +58,18 @@ class Changes(SubscriberCase):
             UPDATE counted SET n = DEFAULT; UPDATE counted SET id = DEFAULT WHERE id = 1; UPDATE counted SET v = v;
             INSERT INTO nothing DEFAULT VALUES""")
         self.assert_follows("toast", "indexed", "keyless", "shifted", "counted", "nothing")
+
+    def test_a_row_without_a_key_is_changed_after_a_local_update(self):
+        self.source.sql("CREATE TABLE t (v text); ALTER TABLE t REPLICA IDENTITY FULL; INSERT INTO t VALUES ('old')")
+        self.target.sql("CREATE TABLE t (v text, own int)")
+        self.subscribe()
+        self.target.until("SELECT v FROM t", "old")
+        with contextlib.closing(self.target.connect()) as local, local.cursor() as cursor:
+            cursor.execute("BEGIN; UPDATE t SET own = 1")
+            self.source.sql("UPDATE t SET v = 'new'")
+            self.target.until("SELECT EXISTS (SELECT FROM pg_locks WHERE NOT granted)")
+            cursor.execute("COMMIT")
+        self.target.until("SELECT v || own FROM t", "new1")
 
     def test_foreign_keys_and_ordinary_triggers_do_not_fire(self):
         self.both(f"{KEYED}; CREATE TABLE child (id serial PRIMARY KEY, t int REFERENCES t ON DELETE CASCADE)")

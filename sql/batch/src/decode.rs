@@ -4,7 +4,7 @@ use super::column::ColumnBuilder;
 use super::leaf::ROW_KEY_SLOT;
 use super::path_column;
 use crate::bind::system_column_type;
-use crate::ir::XMIN;
+use crate::ir::{CTID, XMIN};
 use crate::table::{TableCodec, system_value};
 use crate::types::numeric::units::Units;
 use crate::types::{Datum, TypeRef, opaque};
@@ -144,9 +144,9 @@ pub(super) fn system_type(at: usize, width: usize) -> Option<TypeRef> {
     }
 }
 
-/// Whether one of the slots is `xmin`, which the rows' bytes do not show.
+/// Whether one of the slots is `xmin` or `ctid`, which depend on more than the rows' bytes.
 pub(super) fn shows_writers(positions: &[usize], width: usize) -> bool {
-    positions.contains(&(width + usize::from(XMIN.unsigned_abs())))
+    [CTID, XMIN].iter().any(|number| positions.contains(&(width + usize::from(number.unsigned_abs()))))
 }
 
 /// Appends a row's key, or a system column.

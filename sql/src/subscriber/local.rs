@@ -14,6 +14,7 @@ use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
 use futures::future::BoxFuture;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use tokio_util::task::AbortOnDropHandle;
 use txn::{LockMode, Lsn};
 
@@ -130,18 +131,25 @@ impl LocalSession {
         })
     }
 
-    /// Runs a statement on one row, and returns whether it has found that row.
+    /// Runs a statement on one row, and returns whether it has found that row. It looks again after a concurrent change, because
+    /// the `ctid` that selects one row among duplicates names only the old version.
     pub(super) fn change(
         &mut self,
         prepared: Arc<Prepared>,
         params: Vec<Datum>,
     ) -> BoxFuture<'_, Result<bool>> {
         Box::pin(async move {
-            self.session.bind("", prepared, params, Formats::default())?;
-            let mut portal = self.session.begin_execute("")?;
-            let step = self.session.run(&mut portal, None, &mut Discard).await?;
-            self.session.take_notices();
-            Ok(matches!(step, Step::Done(tag) if !tag.ends_with(" 0")))
+            let locks = self.session.info()?.locks.clone();
+            loop {
+                self.session.bind("", prepared.clone(), params.clone(), Formats::default())?;
+                let mut portal = self.session.begin_execute("")?;
+                let step = self.session.run(&mut portal, None, &mut Discard).await?;
+                self.session.take_notices();
+                let is_found = matches!(step, Step::Done(tag) if !tag.ends_with(" 0"));
+                if !locks.has_skipped_row.swap(false, Ordering::Relaxed) || is_found {
+                    return Ok(is_found);
+                }
+            }
         })
     }
 

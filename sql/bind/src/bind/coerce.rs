@@ -8,6 +8,7 @@ pub(super) use domain::without_base_cast;
 
 use super::Binder;
 use super::row_key::record_of;
+use super::tid_range::with_page_number;
 use crate::catalog::{FunctionDescriptor, UserCastMethod};
 use crate::ir::{ArrayElementCast, CastKind, Expr, ExprKind, Offset};
 use crate::registry::{CastContext, CastMethod, RangeRow, Registry};
@@ -267,6 +268,7 @@ impl Binder<'_> {
         if !self.can_coerce(from, target.oid, CastContext::Explicit) {
             return Err(self.cannot_cast(from, target.oid, expr.at));
         }
+        let expr = if target.oid == Oid::POINT { with_page_number(expr) } else { expr };
         let coerced = self.coerce(expr, target.oid, CastContext::Explicit)?;
         // A function that takes the modifier applies it: the low bits of a number are its last ones.
         if let ExprKind::Cast { kind: CastKind::Function(function), .. } = &coerced.kind

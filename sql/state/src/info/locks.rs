@@ -42,6 +42,8 @@ pub struct SessionLocks {
     pub temporary_slots: Mutex<BTreeMap<String, Arc<LockSession>>>,
     /// The statement must not be retried: it would not get again the changes that it has consumed.
     pub has_used_slot: AtomicBool,
+    /// An UPDATE or DELETE outside all functions has skipped a row because of a concurrent change.
+    pub has_skipped_row: AtomicBool,
 }
 
 impl std::fmt::Debug for SessionLocks {

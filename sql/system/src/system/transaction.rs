@@ -5,7 +5,7 @@ use crate::functions::args::invalid;
 use crate::functions::set::{self, Rows};
 use crate::shared::XidStatus;
 use crate::types::transaction::SnapshotParts;
-use crate::types::{Datum, compare};
+use crate::types::{Datum, compare, tid};
 use crate::{Oid, Result, SqlError};
 
 fn xid8(value: u64) -> Datum {
@@ -88,6 +88,7 @@ pub(crate) const TABLE: Table = &[
     ordered!("xid8le", XID8, is_le),
     ordered!("xid8ge", XID8, is_ge),
     ("xid8cmp", |_, args| Ok(Datum::Int4(compare(Oid::XID8, &args[0], &args[1]) as i32))),
+    ("tid_position", |_, args| tid::position(&args[0])),
     ordered!("tideq", TID, is_eq),
     ordered!("tidne", TID, is_ne),
     ordered!("tidlt", TID, is_lt),

@@ -1,14 +1,15 @@
 //! `tid`, the type of `ctid`.
 //!
-//! Clients know a tid as a block number of 32 bits and an offset of 16, but a row is found by a key of any length. So a value
-//! holds the whole key, which keeps comparisons exact, and only input and output convert it.
+//! Clients know a tid as a block number of 32 bits and an offset of 16, but a version of a row is named by a key of any length and
+//! by its writer. So a value holds both, which keeps comparisons exact, and only input and output convert it.
 //!
 //! | Tid | Bytes of the value | What a client sees |
 //! |---|---|---|
 //! | of no row | block (4), offset (2) | the same |
-//! | of a row without a primary key | `ROW`, 0, row id (8) | the row id, in `ROW_ID_BLOCKS` |
-//! | of a row with a primary key | `ROW`, 1, database (4), table (4), key | a handle (`handles`), in `HANDLE_BLOCKS` |
-//! | stored by an older build | a key of more than 6 bytes | a number of as many bytes |
+//! | of a row without a primary key | `ROW`, 2, row id (8), writer (4) | a handle (`handles`), in `HANDLE_BLOCKS` |
+//! | of a row with a primary key | `ROW`, 3, database (4), table (4), key, writer (4) | the same |
+//! | stored by an older build | `ROW`, 0 or 1, and the former without a writer | the same |
+//! | stored by a still older build | a key of more than 6 bytes | a number of as many bytes |
 //!
 //! Every row sorts between `(0,1)` and `(0,2)`, in key order. However an exporter divides the blocks of a table into ranges, its
 //! first range has all rows. The OIDs keep a role from finding a key by comparing its tid with those of a table of its own.
@@ -29,11 +30,9 @@ pub(super) const FAMILY: TypeFamily = TypeFamily {
     types: &[Oid::TID],
     input: |_, _, text| resolve(&parse(text)?),
     output: |_, _, value, out| {
-        let Datum::Bytes(value) = value else { return };
-        let shown = external(value);
-        let mark = if shown.len() > TID_BYTES { &[LONG_TID][..] } else { &[] };
-        let number = BigUint::from_bytes_be(&[mark, &shown[..]].concat());
-        out.extend_from_slice(format!("({},{})", &number >> 16u8, &number % (1u32 << 16)).as_bytes());
+        if let Datum::Bytes(value) = value {
+            out.extend_from_slice(text(&external(value)).as_bytes());
+        }
     },
     recv: |_, _, bytes| if is_legacy(bytes) { resolve(bytes) } else { resolve(&fixed::<TID_BYTES>(bytes)?) },
     send: |_, _, value, out| {
@@ -49,12 +48,12 @@ pub const ARRAY: Oid = Oid(1010);
 const TID_BYTES: usize = 6;
 /// The value of each row begins with `(0,1)`.
 const ROW: [u8; TID_BYTES] = [0, 0, 0, 0, 0, 1];
-const BY_ROW_ID: u8 = 0;
-const BY_KEY: u8 = 1;
+const BY_ROW_ID: u8 = 2;
+const BY_KEY: u8 = 3;
+const WRITER_BYTES: usize = 4;
 
-/// Both ranges lie below 2^31, because DuckDB reads a signed number, and avoid the round numbers that serve as upper bounds.
-const ROW_ID_BLOCKS: Range<u32> = 0x4100_0000..0x4500_0000;
-const HANDLE_BLOCKS: Range<u32> = 0x4500_0000..0x7700_0000;
+/// They lie below 2^31, because DuckDB reads a signed number, and avoid the round numbers that serve as upper bounds.
+const HANDLE_BLOCKS: Range<u32> = 0x4100_0000..0x7700_0000;
 /// A block has this many valid offsets. They count from 1, and DuckDB reads them as signed too.
 const OFFSETS: u64 = i16::MAX as u64;
 
@@ -63,27 +62,69 @@ const LONG_TID: u8 = 1;
 /// A block number has at most this many digits. Reading them takes quadratic time.
 const MAX_DIGITS: usize = 100_000;
 
-/// Returns the tid of a row without a primary key.
-pub fn of_row_id(id: u64) -> Datum {
-    Datum::Bytes([&ROW[..], &[BY_ROW_ID], &id.to_be_bytes()].concat().into())
+/// Returns the tid of the version that `writer` has made of a row without a primary key.
+pub fn of_row_id(id: u64, writer: u32) -> Datum {
+    Datum::Bytes([&ROW[..], &[BY_ROW_ID], &id.to_be_bytes(), &writer.to_be_bytes()].concat().into())
 }
 
-/// Returns the tid of the row under an encoded primary key.
-pub fn of_key(database: Oid, table: Oid, key: &[u8]) -> Datum {
-    Datum::Bytes(
-        [&ROW[..], &[BY_KEY], &database.0.to_be_bytes(), &table.0.to_be_bytes(), key].concat().into(),
-    )
+/// The same for the row under an encoded primary key.
+pub fn of_key(database: Oid, table: Oid, key: &[u8], writer: u32) -> Datum {
+    let (database, table) = (database.0.to_be_bytes(), table.0.to_be_bytes());
+    Datum::Bytes([&ROW[..], &[BY_KEY], &database, &table, key, &writer.to_be_bytes()].concat().into())
+}
+
+/// Makes the tid of a row name another of its versions.
+pub fn set_writer(tid: &mut Datum, writer: u32) {
+    if let Datum::Bytes(value) = tid
+        && let Some((row, _)) = value.split_last_chunk::<WRITER_BYTES>()
+    {
+        *value = [row, &writer.to_be_bytes()].concat().into();
+    }
 }
 
 /// Reverses `of_row_id`.
 pub fn row_id(value: &[u8]) -> Option<u64> {
-    Some(u64::from_be_bytes(value.strip_prefix(&ROW)?.strip_prefix(&[BY_ROW_ID])?.try_into().ok()?))
+    Some(u64::from_be_bytes(row(BY_ROW_ID, value)?.try_into().ok()?))
 }
 
 /// Reverses `of_key`, if the value belongs to that table.
 pub fn key(database: Oid, table: Oid, value: &[u8]) -> Option<&[u8]> {
-    let rest = value.strip_prefix(&ROW)?.strip_prefix(&[BY_KEY])?;
-    rest.strip_prefix(&database.0.to_be_bytes())?.strip_prefix(&table.0.to_be_bytes())
+    row(BY_KEY, value)?.strip_prefix(&database.0.to_be_bytes())?.strip_prefix(&table.0.to_be_bytes())
+}
+
+/// What names the row in a value of that kind.
+fn row(kind: u8, value: &[u8]) -> Option<&[u8]> {
+    Some(value.strip_prefix(&ROW)?.strip_prefix(&[kind])?.split_last_chunk::<WRITER_BYTES>()?.0)
+}
+
+/// Fails for a tid by which PostgreSQL may find a row, but which no row here has had. A lookup would silently miss that row.
+pub fn check_findable(tid: &Datum) -> Result<()> {
+    let Datum::Bytes(value) = tid else { return Ok(()) };
+    let is_impossible =
+        is_of_no_row(tid) && (value.ends_with(&[0, 0]) || value[..] >= join(HANDLE_BLOCKS.end, 0)[..]);
+    if is_impossible || row(BY_ROW_ID, value).or_else(|| row(BY_KEY, value)).is_some() {
+        return Ok(());
+    }
+    Err(unknown(&external(value)))
+}
+
+/// The text that `tid::text::point` reads, which is how SQL gets a page number. As in the order of tids, every row is in page 0.
+pub fn position(tid: &Datum) -> Result<Datum> {
+    let Datum::Bytes(value) = tid else { return Err(SqlError::internal("the position of no tid")) };
+    Ok(Datum::text(match is_of_row(value) {
+        true => format!("(0,{})", handles::issue(value) + 1),
+        false => text(value),
+    }))
+}
+
+/// Returns a tid that compares with those of no row as the tids of all rows do.
+pub fn any_row() -> Datum {
+    of_row_id(0, 0)
+}
+
+/// Whether a value is only a block and an offset.
+pub fn is_of_no_row(tid: &Datum) -> bool {
+    matches!(tid, Datum::Bytes(value) if value.len() == TID_BYTES)
 }
 
 /// Returns `(0,2)`, the least tid above those of all rows.
@@ -133,16 +174,24 @@ fn is_legacy(bytes: &[u8]) -> bool {
     bytes.len() > TID_BYTES && !bytes.starts_with(&ROW)
 }
 
+fn is_of_row(value: &[u8]) -> bool {
+    value.len() > TID_BYTES && value.starts_with(&ROW)
+}
+
 /// Returns what a client sees of a value.
 fn external(value: &[u8]) -> Cow<'_, [u8]> {
-    if value.len() <= TID_BYTES || is_legacy(value) {
+    if !is_of_row(value) {
         return Cow::Borrowed(value);
     }
-    let (first_block, number) = match row_id(value).filter(|id| *id < capacity(&ROW_ID_BLOCKS)) {
-        Some(id) => (ROW_ID_BLOCKS.start, id),
-        None => (HANDLE_BLOCKS.start, handles::issue(value)),
-    };
-    Cow::Owned(join(first_block + (number / OFFSETS) as u32, (number % OFFSETS) as u16 + 1))
+    let handle = handles::issue(value);
+    Cow::Owned(join(HANDLE_BLOCKS.start + (handle / OFFSETS) as u32, (handle % OFFSETS) as u16 + 1))
+}
+
+/// The text of what `external` returns.
+fn text(shown: &[u8]) -> String {
+    let mark = if shown.len() > TID_BYTES { &[LONG_TID][..] } else { &[] };
+    let number = BigUint::from_bytes_be(&[mark, shown].concat());
+    format!("({},{})", &number >> 16u8, &number % (1u32 << 16))
 }
 
 /// Reverses `external`. A tid that looks like a row's but is unknown fails, because a statement would silently miss rows by it.
@@ -150,23 +199,18 @@ fn resolve(shown: &[u8]) -> Result<Datum> {
     let unchanged = || Ok(Datum::Bytes(Bytes::copy_from_slice(shown)));
     let &[a, b, c, d, high, low] = shown else { return unchanged() };
     let (block, offset) = (u32::from_be_bytes([a, b, c, d]), u16::from_be_bytes([high, low]));
-    let position = u64::from(offset).checked_sub(1).filter(|position| *position < OFFSETS);
-    let number = |first: u32| Some(u64::from(block - first) * OFFSETS + position?);
-    let value = if ROW_ID_BLOCKS.contains(&block) {
-        number(ROW_ID_BLOCKS.start).map(of_row_id)
-    } else if HANDLE_BLOCKS.contains(&block) {
-        number(HANDLE_BLOCKS.start).and_then(handles::resolve).map(Datum::Bytes)
-    } else {
+    if !HANDLE_BLOCKS.contains(&block) {
         return unchanged();
-    };
-    value.ok_or_else(|| {
-        SqlError::new(
-            SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
-            format!("tid ({block},{offset}) is not known"),
-        )
+    }
+    let position = u64::from(offset).checked_sub(1).filter(|position| *position < OFFSETS);
+    let handle = position.map(|position| u64::from(block - HANDLE_BLOCKS.start) * OFFSETS + position);
+    handle.and_then(handles::resolve).map(Datum::Bytes).ok_or_else(|| unknown(shown))
+}
+
+fn unknown(shown: &[u8]) -> SqlError {
+    SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, format!("tid {} is not known", text(shown)))
         .with_detail("It was computed by the client, comes from another node, or has expired.")
         .with_hint("Read the ctid again, change fewer rows at once, or use the primary key.")
-    })
 }
 
 /// As in PostgreSQL, whatever surrounds the parentheses is ignored. DuckDB sends quotes.

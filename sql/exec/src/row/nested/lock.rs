@@ -4,12 +4,12 @@
 //! and the others as they were found (PostgreSQL's EvalPlanQual).
 
 use super::join::{clear, put};
-use super::scan::{set_xmin, stored_tuple};
+use super::scan::{set_writer, stored_tuple};
 use super::{Found, Row, Search, Stop};
 use crate::SqlError;
 use crate::access::child_tables;
 use crate::access::lock::{Taken, prefetch_selected, prefetch_window, take_selected};
-use crate::ir::{ROW_KEY, RowLock, TABLE_OID, XMIN};
+use crate::ir::{ROW_KEY, RowLock, TABLE_OID};
 use crate::plan::{NestedQuery, NestedSource, NestedTable, StepKind};
 use crate::types::Datum;
 use rustc_hash::FxHashSet;
@@ -70,10 +70,10 @@ impl Search<'_, '_> {
                     let mut values = vec![Datum::Null; read.codec.width()];
                     read.codec.decode(&key, &bytes, &read.wanted, &mut values)?;
                     let mut tuple = stored_tuple((&step.table, read), &key, &mut values)?;
-                    if step.table.system.contains(&XMIN) {
+                    if step.table.shows_writer() {
                         let node = self.cx.node;
                         node.refresh().await?;
-                        set_xmin(
+                        set_writer(
                             &step.table,
                             &mut tuple,
                             &node.db.view(node.db.snapshot_ts()),

@@ -16,7 +16,7 @@ use crate::access::shown_writer;
 use crate::expr::SetFunction;
 use crate::expr::set_function::SideBySide;
 use crate::info::SessionInfo;
-use crate::ir::{ROW_KEY, RowLock, XMIN};
+use crate::ir::{CTID, ROW_KEY, RowLock, XMIN};
 use crate::plan::cost::{CALL, ENTRY, FETCH, SEEK};
 use crate::plan::nearest::Nearest;
 use crate::plan::{
@@ -153,9 +153,9 @@ impl Search<'_, '_> {
             .note(table, Stage::Read, |read| read.removed += u64::from(matches!(tuple, Some(None))));
         let mut tuple = tuple.flatten();
         if let Some(tuple) = &mut tuple
-            && table.system.contains(&XMIN)
+            && table.shows_writer()
         {
-            Box::pin(set_xmin(table, tuple, &self.view, self.call.session)).await?;
+            Box::pin(set_writer(table, tuple, &self.view, self.call.session)).await?;
         }
         Ok(Scan::of(Feed::One(tuple)))
     }
@@ -358,8 +358,8 @@ impl Search<'_, '_> {
                         self.count_stored((table, read), since, tuple.is_some());
                     }
                     if let Some(mut tuple) = tuple {
-                        if table.system.contains(&XMIN) {
-                            Box::pin(set_xmin(table, &mut tuple, &self.view, self.call.session)).await?;
+                        if table.shows_writer() {
+                            Box::pin(set_writer(table, &mut tuple, &self.view, self.call.session)).await?;
                         }
                         return Ok(Some(tuple));
                     }
@@ -439,18 +439,21 @@ pub(super) fn stored_tuple(
 }
 
 /// Completes a `stored_tuple`: the bytes of a row do not show its writer.
-pub(super) async fn set_xmin(
+pub(super) async fn set_writer(
     table: &NestedTable,
     tuple: &mut [Datum],
     view: &ReadView,
     session: &SessionInfo,
 ) -> Result<()> {
-    let (Some(xmin), Some(Datum::Bytes(key))) =
-        (table.place_of(XMIN), table.place_of(ROW_KEY).map(|at| &tuple[at]))
-    else {
-        return Err(SqlError::internal("xmin of a row without its key"));
+    let Some(Datum::Bytes(key)) = table.place_of(ROW_KEY).map(|at| &tuple[at]) else {
+        return Err(SqlError::internal("the writer of a row without its key"));
     };
-    let writer = view.writer(key).await.map_err(txn_error)?;
-    tuple[xmin] = Datum::Oid(Oid(shown_writer(writer, session)?));
+    let writer = shown_writer(view.writer(key).await.map_err(txn_error)?, session)?;
+    if let Some(at) = table.place_of(XMIN) {
+        tuple[at] = Datum::Oid(Oid(writer));
+    }
+    if let Some(at) = table.place_of(CTID) {
+        crate::types::tid::set_writer(&mut tuple[at], writer);
+    }
     Ok(())
 }

@@ -183,7 +183,8 @@ impl<'e> ModifyExecutor<'e, '_> {
         self.log_change(None, Some((&key, &values[..])))?;
         self.check_row(CheckedRow::Written, &values).await?;
         self.queue_row_events(TriggerEvent::Insert, [None, Some(&values)], &[]).await?;
-        self.changed(RowChange::Insert, &values, elsewhere).await?;
+        let elsewhere = self.with_new_ctid(&key, elsewhere)?;
+        self.changed(RowChange::Insert, &values, &elsewhere).await?;
         Ok(Some(self.as_named(&values).into_owned()))
     }
 }

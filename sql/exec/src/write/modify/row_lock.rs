@@ -17,6 +17,7 @@ use crate::types::Datum;
 use crate::{Result, SqlError, SqlState, txn_error};
 use std::collections::HashSet;
 use std::hash::BuildHasher;
+use std::sync::atomic::Ordering;
 use txn::{Key, LockMode, WaitPolicy};
 
 /// Hashes of the keys whose rows the statement itself has updated or deleted. They only distinguish its changes from those of
@@ -62,7 +63,10 @@ impl ModifyExecutor<'_, '_> {
         Ok(match self.lock_found(rows, &key, &row, mode).await? {
             LockOutcome::Unchanged => Some((key, row)),
             LockOutcome::Newer(key, row) => self.passes_filter(&row).await?.then_some((key, row)),
-            LockOutcome::Gone => None,
+            LockOutcome::Gone => {
+                self.cx.info.locks.has_skipped_row.fetch_or(self.cx.depth == 0, Ordering::Relaxed);
+                None
+            }
         })
     }
 

@@ -3,16 +3,17 @@
 use super::ModifyExecutor;
 use super::RowAction;
 use super::targets::Targets;
-use crate::access::RowChange;
 use crate::access::newest::Restart;
-use crate::ir::CheckedRow;
-use crate::plan::{RowExprs, TargetRows};
-use crate::table::IndexCodec;
+use crate::access::{RowChange, shown_writer};
+use crate::ir::{CTID, CheckedRow};
+use crate::plan::{ModifyAction, RowExprs, TargetRows};
+use crate::table::{IndexCodec, system_value};
 use crate::types::Datum;
 use crate::words::TriggerEvent;
 use crate::write::constraint;
 use crate::{Result, SqlError, SqlState};
-use txn::{Key, LockMode};
+use std::borrow::Cow;
+use txn::{Key, LockMode, Writer};
 
 impl ModifyExecutor<'_, '_> {
     pub(in crate::write) async fn update(
@@ -149,7 +150,21 @@ impl ModifyExecutor<'_, '_> {
         self.log_change(Some((key, old)), Some((&new_key, &values[..])))?;
         self.check_row(CheckedRow::Written, &values).await?;
         self.queue_row(TriggerEvent::Update, [Some(old), Some(&values)]).await?;
-        self.changed(RowChange::Update, &values, elsewhere).await
+        let elsewhere = self.with_new_ctid(&new_key, elsewhere)?;
+        self.changed(RowChange::Update, &values, &elsewhere).await
+    }
+
+    /// What was found with an updated row, as RETURNING reads it: its `ctid` names the version that was written under `key`.
+    pub(super) fn with_new_ctid<'d>(&self, key: &Key, elsewhere: &'d [Datum]) -> Result<Cow<'d, [Datum]>> {
+        let mut elsewhere = Cow::Borrowed(elsewhere);
+        if let ModifyAction::Update { rows: TargetRows::Query(query), .. } = &self.statement.action
+            && self.statement.returning.is_some()
+            && let Some((at, _)) = query.system.iter().find(|(_, number)| *number == CTID)
+        {
+            let writer = shown_writer(Writer::Own, self.cx.info)?;
+            elsewhere.to_mut()[*at] = system_value(self.codec(), CTID, key, writer)?;
+        }
+        Ok(elsewhere)
     }
 
     /// The detail of a violation shows the failing row, so it is made again once all values are fetched.

@@ -372,7 +372,7 @@ fn place_columns(query: &mut Query, open: &mut [Open], given: usize) -> Result<O
         let (entry, columns) = (&query.ranges[range.0 as usize], &mut columns[range.0 as usize]);
         let is_stored = entry.kind.table().is_some();
         let lock = query.lock_on(*range).copied().filter(|_| is_stored);
-        let needs_key = lock.is_some() || columns.iter().any(|(number, _)| *number == XMIN);
+        let needs_key = lock.is_some() || columns.iter().any(|(number, _)| matches!(*number, CTID | XMIN));
         let needs_table = lock.is_some() && matches!(entry.kind, FromKind::PartitionTree(_));
         for (is_needed, number, ty) in [(needs_key, ROW_KEY, Oid::BYTEA), (needs_table, TABLE_OID, Oid::OID)]
         {

@@ -5,7 +5,7 @@ use super::deferred::Deferred;
 use super::planner::Cost;
 use crate::Oid;
 use crate::expr::{Compiled, SetFunction};
-use crate::ir::{Expr, GivenSlot, Query, RowLock};
+use crate::ir::{CTID, Expr, GivenSlot, Query, RowLock, XMIN};
 use crate::plan::PartitionTreeRead;
 use crate::plan::access::TableRead;
 use crate::plan::catalog_read::CatalogRead;
@@ -113,6 +113,11 @@ impl NestedTable {
     /// Returns the place of a system column among the values that it adds to a row.
     pub fn place_of(&self, system: i16) -> Option<usize> {
         Some(self.wanted.len() + self.system.iter().position(|number| *number == system)?)
+    }
+
+    /// Whether it adds a system column that depends on the writer of the row's version.
+    pub fn shows_writer(&self) -> bool {
+        self.system.iter().any(|number| matches!(*number, CTID | XMIN))
     }
 
     /// Values that it adds to a row.

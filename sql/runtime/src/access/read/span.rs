@@ -228,10 +228,17 @@ pub(super) fn listed(codec: &TableCodec, list: &KeyList, eval: &EvalContext<'_>)
                 keys = combined(&[base.finish()], array, items(&values))?;
             }
         }
-        KeyItems::Tids(tids) => match tids.eval(eval, &[])? {
-            Datum::Array(tids) => keys.extend(tids.items.iter().filter_map(|tid| codec.key_of_tid(tid))),
-            tid => keys.extend(codec.key_of_tid(&tid)),
-        },
+        KeyItems::Tids(tids) => {
+            let tids = tids.eval(eval, &[])?;
+            let tids = match &tids {
+                Datum::Array(tids) => &tids.items[..],
+                tid => std::slice::from_ref(tid),
+            };
+            for tid in tids {
+                crate::types::tid::check_findable(tid)?;
+                keys.extend(codec.key_of_tid(tid));
+            }
+        }
         KeyItems::Each(items) => {
             for bounds in items {
                 let mut key = start();

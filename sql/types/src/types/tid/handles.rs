@@ -1,6 +1,6 @@
-//! The handles under which clients see the tids of rows with a primary key.
+//! The handles under which clients see the tids of rows.
 //!
-//! A handle is a hash of the value under a secret of the process, so it reveals no key and stays the same for a row. The process
+//! A handle is a hash of the value under a secret of the process, so it reveals no key and stays the same for a version. The process
 //! remembers the values that it has shown most recently, in two generations. Among these, a collision takes the next free handle.
 
 use super::{HANDLE_BLOCKS, capacity};

@@ -17,7 +17,6 @@ use crate::access::read::{Cursor, table_cursor};
 use crate::batch::RemoteSearch;
 use crate::cancel::CancelToken;
 use crate::expr::EvalContext;
-use crate::ir::XMIN;
 use crate::plan::nearest::{Nearest, NearestCosts, SEARCH};
 use crate::plan::{Contents, NestedTable, TableRead};
 use crate::row::nested::{Finding, Found, Row, Search};
@@ -156,8 +155,8 @@ impl Search<'_, '_> {
         }
         passes.given += 1;
         let mut tuple = passes.ranking.pop(table, &cx).await?;
-        if let Some(tuple) = tuple.as_mut().filter(|_| table.system.contains(&XMIN)) {
-            Box::pin(super::set_xmin(table, tuple, cx.view, self.call.session)).await?;
+        if let Some(tuple) = tuple.as_mut().filter(|_| table.shows_writer()) {
+            Box::pin(super::set_writer(table, tuple, cx.view, self.call.session)).await?;
         }
         if since.is_some() {
             (0..std::mem::take(&mut passes.ranking.removed))
