@@ -5,13 +5,7 @@
 //! old rows.
 //!
 //! That row lies in a global range. A `local` mark lies in a range that its transaction writes anyway, in that range's mark slot
-//! (`slots`).
-//!
-//! | key | value |
-//! |---|---|
-//! | `table prefix (sid 18, index 0) · role u32 · key bytes` | format byte 1, committed u8, time written i64 little-endian |
-//! | local mark: `table prefix (sid 64, index 0) · range u64 BE · generation u32 BE · role u32 · key bytes` | the same |
-//! | fence of a local mark: `table prefix (sid 18, index 1) · role u32 · key bytes` | the same |
+//! (`slots`). `shared::commit_mark` has the format of the rows.
 //!
 //! The role is the authenticated one, because the connection that resolves need not have repeated a `SET ROLE` or a
 //! `SET SESSION AUTHORIZATION`. After the latter, a mark has a second row for the session role, which is all that an older node
@@ -28,42 +22,16 @@ pub use slots::{assign_slots, samples_without_marks};
 
 use crate::access::ExecContext;
 use crate::catalog::feature::COMMIT_MARKS;
+use crate::shared::commit_mark::{CommitMark, FENCES, GLOBAL_MARKS, SID};
 use crate::types::{Datum, now};
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
-use bytes::Bytes;
 use storage::key::{ColumnOrder, KeyWriter, table_prefix};
 use txn::{Access, Key, TxnOptions, Uncancellable};
 
 pub(crate) const RESOLVE: Oid = Oid(15_027);
 
-const SID: u64 = 18;
-/// The indexes of `SID`.
-const GLOBAL_MARKS: u32 = 0;
-const FENCES: u32 = 1;
-const FORMAT: u8 = 1;
 /// Room for a UUID and an application's prefix.
 const MAX_KEY_BYTES: usize = 200;
-
-struct CommitMark {
-    is_committed: bool,
-    /// As a `timestamptz`.
-    written: i64,
-}
-
-impl CommitMark {
-    fn encode(&self) -> Bytes {
-        [&[FORMAT, u8::from(self.is_committed)][..], &self.written.to_le_bytes()].concat().into()
-    }
-
-    fn decode(row: &[u8]) -> Result<CommitMark> {
-        match <[u8; 10]>::try_from(row) {
-            Ok([FORMAT, committed @ (0 | 1), written @ ..]) => {
-                Ok(CommitMark { is_committed: committed == 1, written: i64::from_le_bytes(written) })
-            }
-            _ => Err(SqlError::new(SqlState::DATA_CORRUPTED, "a commit mark has an unknown format")),
-        }
-    }
-}
 
 /// `pg_commit_mark(key)`.
 pub(crate) async fn mark(args: &[Datum], cx: &mut ExecContext<'_>) -> Result<Datum> {
@@ -94,7 +62,7 @@ async fn mark_row(mark: &MarkKey, cx: &mut ExecContext<'_>) -> Result<()> {
     if txn.lock_if_absent(&key, cx.info.lock_timeout()).await.map_err(txn_error)?.is_some() {
         return Err(key_used());
     }
-    txn.insert(key, CommitMark { is_committed: true, written: now() }.encode(), Oid::NONE.0);
+    txn.insert(key, CommitMark { is_committed: true, written: now() }.encode().into(), Oid::NONE.0);
     Ok(())
 }
 
@@ -137,7 +105,7 @@ async fn resolve_row(key: Key, cx: &mut ExecContext<'_>) -> Result<bool> {
     if let Some(row) = txn.lock_if_absent(&key, timeout).await.map_err(txn_error)? {
         return Ok(CommitMark::decode(&row)?.is_committed);
     }
-    txn.insert(key, CommitMark { is_committed: false, written: now() }.encode(), Oid::NONE.0);
+    txn.insert(key, CommitMark { is_committed: false, written: now() }.encode().into(), Oid::NONE.0);
     match Uncancellable::new(txn.commit()).await {
         Ok(_) => Ok(false),
         // Locks are hints: the marked transaction has lost its lock and still committed first. The next call sees that.

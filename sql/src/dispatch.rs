@@ -35,6 +35,8 @@ use futures::TryFutureExt;
 use futures::future::BoxFuture;
 use std::future::ready;
 use std::sync::Arc;
+use std::time::Duration;
+use storage::Ts;
 
 /// A running plan. It holds no borrow of the session, so a portal can keep it between calls.
 pub struct Execution {
@@ -84,6 +86,7 @@ pub fn run_now(
     sink: &mut dyn RowSink,
 ) -> Option<Result<Progress>> {
     match &plan.kind {
+        _ if plan.shows_snapshot => None,
         PlanKind::Select(select) => select::run_now(plan, select, params, cx, max_rows, sink),
         PlanKind::PartitionTree(select) => partition_tree::run_now(plan, select, params, cx, max_rows, sink),
         _ => None,
@@ -131,12 +134,17 @@ impl Execution {
                 Err(error) => return self.end(Err(error), is_first, cx).await,
             }
         }
+        let outer_ts = match plan.shows_snapshot {
+            true => Some(Box::pin(await_final_snapshot(&plan, cx)).await),
+            false => None,
+        };
         let progress = match (&mut self.state, &plan.kind) {
             (ExecutionState::Select(state), PlanKind::Select(select)) => {
                 select::run(state, &plan, select, &self.params, cx, max_rows, sink).await
             }
             _ => self.run_boxed(&plan, cx, max_rows, sink).await,
         };
+        outer_ts.into_iter().for_each(|ts| cx.info.locks.identity.begin_statement(ts));
         self.end(progress, is_first, cx).await
     }
 
@@ -217,6 +225,24 @@ impl Execution {
         }
         progress
     }
+}
+
+/// Fixes the snapshot of a statement that shows it, and waits for the commits that it may see. Returns the snapshot that
+/// functions showed before.
+async fn await_final_snapshot(plan: &Plan, cx: &mut ExecContext<'_>) -> Ts {
+    /// A commit takes about this long.
+    const PAUSE: Duration = Duration::from_millis(1);
+    if !plan.only_reads {
+        cx.txn.open(cx.node);
+    }
+    let identity = &cx.info.locks.identity;
+    let outer_ts = identity.statement_ts();
+    identity.begin_statement(cx.txn.view(cx.node).ts());
+    // The function that needs the listing reports an error of it.
+    while identity.xids(cx.info).is_ok_and(|sees| !sees.is_final) {
+        tokio::time::sleep(PAUSE).await;
+    }
+    outer_ts
 }
 
 fn finished_tag(kind: &PlanKind) -> String {

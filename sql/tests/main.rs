@@ -14,6 +14,7 @@ mod node_memory;
 mod out_of_line;
 mod reference;
 mod session_migration;
+mod snapshots;
 mod splits;
 mod support;
 mod terms;

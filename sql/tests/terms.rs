@@ -4,11 +4,14 @@ use crate::support::{Client, comes, options, sessions, store, store_with};
 use futures::future::BoxFuture;
 use sql::node::SqlNode;
 use sql::saga::call::{CallError, HttpClient, Request, Response};
+use sql::shared::commit_mark::{SID, XID_STARTS};
+use sql::shared::peers::block_on;
 use sql::shared::{Sessions, SingleNode};
 use std::sync::Arc;
 use std::time::Duration;
 use storage::engine::AnyEngine;
 use storage::engine::mem::MemEngine;
+use storage::key::table_prefix;
 use storage::vfs::SimVfs;
 use txn::{Limits, TxnDb};
 
@@ -87,6 +90,52 @@ async fn nothing_of_a_term_outlives_it_and_the_next_one_goes_on() {
     comes("the index", || node.jobs.list().is_empty()).await;
     assert_eq!(client.rows("SELECT k, f(2) FROM t WHERE v = 0").await, "1|2");
     end(node, sessions, vec![client]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_next_term_knows_the_outcomes_of_transactions_and_the_rows_of_prepared_ones() {
+    let (disk, engine) = (SimVfs::new(1), Arc::new(AnyEngine::from(MemEngine::new())));
+    let restart = |store: cluster::Leader| {
+        store.shutdown().unwrap();
+        drop(store);
+        store_with(disk.clone(), engine.clone())
+    };
+    let store = store_with(disk.clone(), engine.clone());
+    let (node, sessions) = begin(&store).await;
+    let [mut a, mut b] = [(); 2].map(|()| Client::new(&node, &sessions, "postgres"));
+    a.rows("CREATE TABLE shift (hours int4range, EXCLUDE USING gist (hours WITH &&))").await;
+    let insert = |hours| format!("INSERT INTO shift VALUES ('{hours}') RETURNING txid_current()");
+    let open = b.rows(&format!("BEGIN; {}", insert("[1,2)"))).await;
+    let start = [table_prefix(SID, XID_STARTS), open.parse::<u64>().unwrap().to_be_bytes().to_vec()].concat();
+    let read_start = || block_on(node.db.view(node.db.snapshot_ts()).get(&start)).unwrap();
+    comes("the row of its start", || read_start().is_some()).await;
+    let committed = a.rows(&insert("[2,3)")).await;
+    let unasked = a.rows("INSERT INTO shift VALUES ('[3,4)') RETURNING xmin").await;
+    let prepared = a.rows(&format!("BEGIN; {}", insert("[5,8)"))).await;
+    a.rows("PREPARE TRANSACTION 'late'").await;
+    end(node, sessions, vec![a, b]).await;
+
+    let store = restart(store);
+    let (node, sessions) = begin(&store).await;
+    let mut a = Client::new(&node, &sessions, "postgres");
+    let statuses = format!(
+        "SELECT coalesce(txid_status(id), 'unknown') FROM unnest('{{{open},{committed},{unasked},{prepared}}}'::int8[]) id"
+    );
+    assert_eq!(a.rows(&statuses).await, "aborted\ncommitted\nunknown\nin progress");
+    a.rows("SET lock_timeout = '10ms'").await;
+    assert_eq!(a.error(&insert("[7,9)")).await, "55P03");
+    a.rows("DELETE FROM shift; INSERT INTO shift VALUES ('[8,9)')").await;
+    a.rows("COMMIT PREPARED 'late'").await;
+    assert_eq!(a.error("INSERT INTO shift VALUES ('[7,8)')").await, "23P01");
+    end(node, sessions, vec![a]).await;
+
+    let store = restart(store);
+    let (node, sessions) = begin(&store).await;
+    let mut a = Client::new(&node, &sessions, "postgres");
+    assert_eq!(a.rows(&statuses).await, "aborted\ncommitted\nunknown\ncommitted");
+    sql::commit_mark::remove_older(&node.db, i64::MAX).await.unwrap();
+    assert_eq!(a.rows(&statuses).await, ["unknown"; 4].join("\n"));
+    end(node, sessions, vec![a]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -288,10 +288,10 @@ impl SqlNode {
         txn: Transaction,
         changes: Vec<Change>,
         jobs: Option<SessionJobs>,
-    ) -> Result<txn::Result<()>> {
+    ) -> Result<txn::Result<Option<Ts>>> {
         match self.peers.meta_leader() {
             Some(meta_leader) => meta_leader.commit_catalog(txn, changes, jobs).await,
-            None => Ok(self.catalog.commit(txn, changes, self.db.gc_safe_point()).await.map(drop)),
+            None => Ok(self.catalog.commit(txn, changes, self.db.gc_safe_point()).await),
         }
     }
 

@@ -2,6 +2,7 @@
 
 use super::{CommitMark, FENCES, GLOBAL_MARKS, SID, slots};
 use crate::node::SqlNode;
+use crate::shared::commit_mark::{XID_OUTCOMES, XID_STARTS};
 use crate::types::now;
 use crate::{Result, txn_error};
 use std::sync::{Arc, Weak};
@@ -42,11 +43,15 @@ async fn run(node: Weak<SqlNode>) {
 
 /// Removes the marks that were written before a `timestamptz`, and returns their number.
 pub async fn remove_older(db: &Arc<TxnDb>, cutoff: i64) -> Result<usize> {
-    let global = [GLOBAL_MARKS, FENCES].map(|index| prefix_span(&table_prefix(SID, index)));
+    let span_of = |index| prefix_span(&table_prefix(SID, index));
     // An unavailable range must not keep the marks of the others.
     let mut outcomes = vec![];
-    for span in global.into_iter().chain(slots::parts(db)) {
+    for span in [GLOBAL_MARKS, FENCES].map(span_of).into_iter().chain(slots::parts(db)) {
         outcomes.push(remove_from(db, span, cutoff).await);
+    }
+    // The starts go first, because a start without its outcome would mean a rollback.
+    for index in [XID_STARTS, XID_OUTCOMES] {
+        outcomes.push(Ok(remove_from(db, span_of(index), cutoff).await?));
     }
     outcomes.into_iter().sum()
 }

@@ -24,7 +24,7 @@ pub(super) async fn mark(txn: &mut Transaction, slot: &[u8], mark: &MarkKey) -> 
         return Err(key_used());
     }
     txn.require(fence, view.ts());
-    txn.put_own(mark.after(slot), CommitMark { is_committed: true, written: now() }.encode());
+    txn.put_own(mark.after(slot), CommitMark { is_committed: true, written: now() }.encode().into());
     Ok(())
 }
 

@@ -30,7 +30,7 @@ pub(super) async fn commit_at_leader(
     mut txn: Transaction,
     changes: Vec<Change>,
     jobs: Option<SessionJobs>,
-) -> Result<txn::Result<()>> {
+) -> Result<txn::Result<Option<Ts>>> {
     let records = jobs.iter().flat_map(|jobs| &jobs.records).map(|record| Ok(record.encode()?.into()));
     let (records, changes) = (records.collect::<Result<_>>()?, put_changes(&changes)?);
     let exported = async {
@@ -61,7 +61,7 @@ pub(super) async fn commit_at_leader(
             }
             Err(error) => return Err(error),
         };
-        return Ok(txn.committed_elsewhere(commit).await);
+        return Ok(txn.committed_elsewhere(commit).await.map(|()| commit.ts));
     }
 }
 

@@ -63,7 +63,7 @@ impl MetaLeader for LeaderClient {
         txn: Transaction,
         changes: Vec<Change>,
         jobs: Option<SessionJobs>,
-    ) -> Pending<txn::Result<()>> {
+    ) -> Pending<txn::Result<Option<Ts>>> {
         txn::Uncancellable::new(catalog::commit_at_leader(self.clone(), txn, changes, jobs)).boxed()
     }
 
@@ -243,8 +243,8 @@ impl AllNodes for ClusterClient {
     }
 
     fn xid_snapshot(&self, ts: Ts) -> Result<XidSnapshot> {
-        let proto::Xids { next, running } = block_on(self.ask(Kind::XidSnapshot(ts.0)))?;
-        Ok(XidSnapshot::new(next, running))
+        let proto::Xids { next, running, is_pending } = block_on(self.ask(Kind::XidSnapshot(ts.0)))?;
+        Ok(XidSnapshot::new(next, running, !is_pending))
     }
 
     fn exported_snapshot(&self, id: &str) -> Result<Option<ExportedSnapshot>> {

@@ -121,8 +121,7 @@ impl GatewayService {
             },
             Kind::XidStatus(xid) => return Ok(replied(node.xids.status(xid).map(numbers::put_status))),
             Kind::ListXids(proto::ListXids { ts, next }) => {
-                let running = node.xids.unseen_at(Ts(ts), next);
-                return Ok(replied(running.map(|running| proto::Xids { next, running })));
+                return Ok(replied(node.xids.list_below(Ts(ts), next).map(numbers::put_snapshot)));
             }
             Kind::FindSnapshot(id) => return Ok(replied(Ok(numbers::exported(node, &id)))),
             Kind::Activity(_) => return Ok(replied(Ok(sessions::list(sessions)))),

@@ -5,7 +5,7 @@ use super::{proto, wire};
 use crate::catalog::{SequenceDescriptor, SequencePosition};
 use crate::node::SqlNode;
 use crate::shared::peers::Pending;
-use crate::shared::{ExportedSnapshot, SequenceState, XidStatus};
+use crate::shared::{ExportedSnapshot, SequenceState, XidSnapshot, XidStatus};
 use crate::syntax::Isolation;
 use crate::{Oid, Result, SqlError, SqlState};
 use cluster::rpc::Service;
@@ -96,9 +96,11 @@ pub(super) async fn xid_status(node: Arc<SqlNode>, xid: u64) -> Result<proto::Xi
     // Last: it knows of the gateways that have gone meanwhile, and of a transaction that one has prepared.
     let all: Vec<_> = reports.into_iter().map(status).chain([node.xids.status(xid)?]).collect();
     let winners = [Some(XidStatus::InProgress), Some(XidStatus::Aborted), None];
-    Ok(put_status(
-        winners.into_iter().find(|status| all.contains(status)).unwrap_or(Some(XidStatus::Committed)),
-    ))
+    Ok(put_status(match winners.into_iter().find(|status| all.contains(status)) {
+        Some(None) => node.xids.clone().recall(xid).await?,
+        Some(known) => known,
+        None => Some(XidStatus::Committed),
+    }))
 }
 
 pub(super) fn put_status(status: Option<XidStatus>) -> proto::XidReport {
@@ -124,8 +126,16 @@ pub(super) async fn xid_snapshot(node: Arc<SqlNode>, ts: u64) -> Result<proto::X
     let next = node.xids.next();
     let lists: Vec<proto::Xids> =
         wire::ask_gateways(&node.db, ToGateway::ListXids(proto::ListXids { ts, next })).await?;
-    let own = node.xids.unseen_at(Ts(ts), next)?;
-    Ok(proto::Xids { next, running: lists.into_iter().flat_map(|list| list.running).chain(own).collect() })
+    let mut all = put_snapshot(node.xids.list_below(Ts(ts), next)?);
+    for list in lists {
+        all.running.extend(list.running);
+        all.is_pending |= list.is_pending;
+    }
+    Ok(all)
+}
+
+pub(super) fn put_snapshot(XidSnapshot { next, running, is_final, .. }: XidSnapshot) -> proto::Xids {
+    proto::Xids { next, running, is_pending: !is_final }
 }
 
 pub(super) async fn find_snapshot(node: Arc<SqlNode>, id: String) -> Result<proto::FoundSnapshot> {

@@ -82,6 +82,7 @@ impl Session {
         if !reads || self.portals.has_holding() {
             return false;
         }
+        self.locks().identity.end_commit(&Ok(None));
         self.txn.handle = None;
         if let Some(announcements) = self.announcements() {
             announcements.send();
@@ -162,7 +163,7 @@ impl Session {
     }
 
     /// Runs the deferred constraint checks.
-    pub(super) async fn check_deferred(&mut self) -> Result<()> {
+    async fn check_deferred(&mut self) -> Result<()> {
         // Rarely needed work is boxed, to keep the future of every commit small.
         if self.txn.handle.as_ref().is_some_and(|handle| handle.constraints.has_waiting()) {
             self.run_deferred_checks().await?;

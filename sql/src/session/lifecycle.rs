@@ -421,7 +421,7 @@ impl Session {
         if keeps {
             handle.open(&self.node);
         }
-        self.info.locks.identity.begin_statement(self.node.xids.ended(), self.node.db.snapshot_ts());
+        self.info.locks.identity.begin_statement(self.node.db.snapshot_ts());
         handle.start_statement();
         self.info.locks.identity.enter(self.txn.modes, self.txn.savepoints.len());
         self.info.pending_sleep.clear();

@@ -3,6 +3,7 @@
 //! - `session_registry`: the list of sessions, for cancel, terminate (`signal`) and NOTIFY (`notification`); `activity`: what
 //!   each is doing, `wait`: what for. `admission`: how many of their transactions run at once.
 //! - `xids`: transaction ids. `exports`: exported snapshots. `prepared`: prepared transactions.
+//!   `commit_mark`: the stored outcomes of transactions.
 //! - `sequence`, `counter`: allocators of unique numbers. `jobs`: online schema changes under way.
 //! - `stats`: statistics counters. `recorder`: what goes into the history. `pending_rows`: new rows under exclusion constraints.
 //! - `cluster`: the other nodes; `peers`: those that run sessions. `configured`: this one's configuration.
@@ -15,6 +16,7 @@ pub mod admission;
 pub mod backup_values;
 pub mod backups;
 mod cluster;
+pub mod commit_mark;
 mod configured;
 pub mod counter;
 mod exports;
@@ -54,7 +56,7 @@ pub use signal::Signal;
 pub use stats::{StatementTimes, StatsCounters};
 pub use system::SystemSettings;
 pub use wait::WaitEvent;
-pub use xids::{RunningXid, XidSnapshot, XidStatus, Xids};
+pub use xids::{RunningXid, XidListing, XidSnapshot, XidStatus, Xids};
 
 use crate::Result;
 use crate::catalog::CatalogStore;

@@ -15,8 +15,8 @@ use crate::registry::Registry;
 use crate::{Oid, Result};
 use smallvec::SmallVec;
 
-/// `prosrc` of the functions that describe or export the statement's snapshot.
-const OF_SNAPSHOT: [&str; 3] = ["pg_current_snapshot", "pg_export_snapshot", "xid_age"];
+/// `prosrc` of the functions that describe or export the statement's snapshot, or must agree with it.
+const OF_SNAPSHOT: [&str; 4] = ["pg_current_snapshot", "pg_export_snapshot", "pg_xact_status", "xid_age"];
 
 /// All reads of a plan.
 #[derive(Default)]

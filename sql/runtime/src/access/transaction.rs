@@ -16,7 +16,7 @@ use crate::plan::TableUse;
 use crate::shared::peers::SessionJobs;
 use crate::shared::pending_rows::Published;
 use crate::shared::session_registry::NotifyIntent;
-use crate::shared::{JobRecord, RunningXid, XidStatus};
+use crate::shared::{JobRecord, RunningXid};
 use crate::{Oid, Result, SqlError, SqlState};
 use cluster::proto::follower::Snapshot;
 use smallvec::SmallVec;
@@ -258,11 +258,9 @@ impl TxnHandle {
     pub fn open(&mut self, node: &SqlNode) -> &mut Transaction {
         if self.open.is_none() {
             if self.options.isolation.keeps_snapshot() {
-                // Checked before the snapshot is taken: what has ended by now is seen.
-                let is_alone = node.peers.all().is_none();
-                let sees = is_alone.then(|| node.xids.seen_since(node.xids.ended()).ok()).flatten();
                 let ts = self.begin(node).start_statement();
-                self.locks.identity.reads_at(ts, sees);
+                let is_alone = node.peers.all().is_none();
+                self.locks.identity.reads_at(ts, is_alone.then(|| node.xids.list(ts).ok()).flatten());
             } else {
                 self.begin(node).start_statement();
             }
@@ -527,6 +525,7 @@ impl TxnHandle {
         then: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T> {
         let Some(mut txn) = self.open.take() else {
+            self.locks.identity.end_commit(&Ok(None));
             self.audit.settle(Outcome::Committed);
             return Ok(then());
         };
@@ -540,8 +539,9 @@ impl TxnHandle {
             if let Some(intent) = &mut intent {
                 Box::pin(intent.announce()).await.inspect_err(|_| self.audit.presume(Outcome::RolledBack))?;
             }
+            self.locks.identity.begin_commit(&mut txn);
             let committed = match self.catalog.changes() {
-                [] => txn.commit().await.map(drop),
+                [] => txn.commit().await.map(|commit| commit.ts),
                 changes => {
                     let jobs = self.remote_jobs.take().map(|jobs| *jobs);
                     Box::pin(node.commit_catalog(*txn, changes.to_vec(), jobs))
@@ -552,15 +552,10 @@ impl TxnHandle {
             if let (Some(intent), Err(txn::Error::OutcomeUnknown)) = (&intent, &committed) {
                 intent.lose();
             }
-            if let Some(xid) = self.locks.identity.take_xid() {
-                xid.ends(match &committed {
-                    Ok(()) => XidStatus::Committed,
-                    Err(txn::Error::OutcomeUnknown) => XidStatus::InProgress,
-                    Err(_) => XidStatus::Aborted,
-                });
-            }
+            self.locks.identity.end_commit(&committed);
             let role = self.locks.identity.role();
-            let committed = committed.map_err(|e| node.commit_error(e, self.catalog.snapshot(), role));
+            let committed =
+                committed.map(drop).map_err(|e| node.commit_error(e, self.catalog.snapshot(), role));
             self.audit.settle(Outcome::of_commit(&committed));
             committed?;
             self.counters.commit();

@@ -33,7 +33,7 @@ pub async fn set_level(
     }
     let descriptor = Arc::new(Descriptor::Database(descriptor));
     txn.put(key, encode(&descriptor)?.into());
-    node.commit_catalog(txn, vec![Change::Put(descriptor)], None).await?.map_err(txn_error)
+    node.commit_catalog(txn, vec![Change::Put(descriptor)], None).await?.map(drop).map_err(txn_error)
 }
 
 /// Waits for the end of the transactions that have written to the database, prepared ones too.

@@ -72,7 +72,7 @@ impl SqlNode {
             }
             changes.push(Change::Remove { database: catalog.database, oid: object.oid() });
         }
-        self.commit_catalog(txn, changes, None).await?.map_err(txn_error)
+        self.commit_catalog(txn, changes, None).await?.map(drop).map_err(txn_error)
     }
 }
 

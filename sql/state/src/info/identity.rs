@@ -2,17 +2,16 @@
 
 use super::SessionInfo;
 use crate::catalog::TableDescriptor;
-use crate::shared::{ExportedSnapshot, Exports, RunningXid, XidSnapshot, XidStatus, Xids};
+use crate::shared::{ExportedSnapshot, Exports, RunningXid, XidListing, XidSnapshot, Xids};
 use crate::syntax::Isolation;
 use crate::types::Datum;
-use crate::types::transaction::SnapshotParts;
 use crate::{Oid, Result, SqlError, SqlState};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use storage::Ts;
-use txn::Key;
+use txn::{Key, Transaction};
 
 /// The transaction of one session, as functions see it. They run inside statements, which have the transaction itself.
 #[derive(Default)]
@@ -20,9 +19,7 @@ pub struct TxnIdentity {
     state: Mutex<IdentityState>,
     /// Counts the session's transactions.
     number: AtomicU64,
-    /// How many transactions had ended when the statement's snapshot was taken.
-    ended: AtomicU64,
-    /// The node's snapshot at that moment.
+    /// The snapshot of the running statement. It is exact only for one that calls a function about it.
     statement_ts: AtomicU64,
     /// The transaction's current role.
     role: AtomicU32,
@@ -39,7 +36,9 @@ struct IdentityState {
     depth: usize,
     exports: Option<Exports>,
     xid: Option<RunningXid>,
-    /// What the snapshot of a transaction that keeps it sees.
+    /// On a lone node, the listing that was made with that snapshot.
+    listing: Option<XidListing>,
+    /// What that snapshot sees, once this is final.
     sees: Option<XidSnapshot>,
     cursors: FxHashMap<String, CursorPosition>,
 }
@@ -59,10 +58,10 @@ impl std::fmt::Debug for TxnIdentity {
 }
 
 impl TxnIdentity {
-    /// A transaction that keeps its snapshot has got it; `sees` was requested before.
-    pub fn reads_at(&self, snapshot: Ts, sees: Option<XidSnapshot>) {
+    /// A transaction that keeps its snapshot has got it; a lone node lists it at once.
+    pub fn reads_at(&self, snapshot: Ts, listing: Option<XidListing>) {
         let mut state = self.state.lock();
-        (state.snapshot, state.sees) = (Some(snapshot), sees);
+        (state.snapshot, state.listing, state.sees) = (Some(snapshot), listing, None);
     }
 
     pub fn acts_as(&self, role: Oid) {
@@ -74,10 +73,13 @@ impl TxnIdentity {
         Oid(self.role.load(Ordering::Relaxed))
     }
 
-    /// A statement is about to take its snapshot, when so many transactions have ended.
-    pub fn begin_statement(&self, ended: u64, ts: Ts) {
+    /// A statement begins or goes on at this snapshot.
+    pub fn begin_statement(&self, ts: Ts) {
         self.statement_ts.store(ts.0, Ordering::Relaxed);
-        self.ended.store(ended, Ordering::Relaxed);
+    }
+
+    pub fn statement_ts(&self) -> Ts {
+        Ts(self.statement_ts.load(Ordering::Relaxed))
     }
 
     /// The transaction id, assigned on first use.
@@ -91,11 +93,7 @@ impl TxnIdentity {
                 let xid = shown.xid;
                 self.backend_xid.store(xid, Ordering::Relaxed);
                 // Rows that have spilled keep the provisional id, and nobody sees them unless they commit.
-                state
-                    .xid
-                    .replace(shown)
-                    .into_iter()
-                    .for_each(|provisional| provisional.ends(XidStatus::Committed));
+                state.xid.replace(shown).into_iter().for_each(|provisional| provisional.commits(None));
                 Ok(xid)
             }
         }
@@ -104,6 +102,13 @@ impl TxnIdentity {
     /// As `xid`, for a transaction that has one.
     pub fn xid_if_assigned(&self, session: &SessionInfo) -> Result<Option<u64>> {
         self.assigned_xid().map(|_| self.xid(session)).transpose()
+    }
+
+    /// As `xid`, for a client. The outcome of the transaction is then stored.
+    pub fn recorded_xid(&self, session: &SessionInfo) -> Result<u64> {
+        let xid = self.xid(session)?;
+        self.state.lock().xid.iter_mut().for_each(RunningXid::record_start);
+        Ok(xid)
     }
 
     /// The id for the tag of the transaction's rows. On a gateway, `xid` may still replace it.
@@ -126,17 +131,43 @@ impl TxnIdentity {
         self.state.lock().xid.take()
     }
 
+    /// Must be called right before `txn` commits.
+    pub fn begin_commit(&self, txn: &mut Transaction) {
+        if let Some(xid) = self.state.lock().xid.as_mut().filter(|_| txn.has_writes()) {
+            xid.record_commit_in(txn);
+            xid.begin_commit();
+        }
+    }
+
+    /// The commit has ended, with the timestamp of its versions if it has written any.
+    pub fn end_commit(&self, outcome: &txn::Result<Option<Ts>>) {
+        if self.backend_xid.load(Ordering::Relaxed) == 0 {
+            return;
+        }
+        match (self.take_xid(), outcome) {
+            (Some(xid), Ok(ts)) => xid.commits(*ts),
+            (Some(xid), Err(txn::Error::OutcomeUnknown)) => xid.stays_in_doubt(),
+            (aborted, _) => drop(aborted),
+        }
+    }
+
     /// The transactions that the statement's snapshot sees.
-    pub fn xids(&self, session: &SessionInfo) -> Result<SnapshotParts> {
+    pub fn xids(&self, session: &SessionInfo) -> Result<XidSnapshot> {
         let node = session.node.as_ref().ok_or_else(|| SqlError::internal("a snapshot without a node"))?;
         let mut state = self.state.lock();
-        let sees = match (state.sees.clone(), node.peers.all(), state.snapshot) {
-            (Some(sees), ..) => sees,
-            (None, None, _) => node.xids.seen_since(self.ended.load(Ordering::Relaxed))?,
-            (None, Some(all), Some(ts)) => state.sees.insert(all.xid_snapshot(ts)?).clone(),
-            (None, Some(all), None) => all.xid_snapshot(Ts(self.statement_ts.load(Ordering::Relaxed)))?,
+        if let Some(sees) = &state.sees {
+            return Ok(sees.clone());
+        }
+        let ts = state.snapshot.unwrap_or_else(|| self.statement_ts());
+        let sees = match (&state.listing, node.peers.all()) {
+            (Some(listing), _) => listing.snapshot(),
+            (None, None) => node.xids.list(ts)?.snapshot(),
+            (None, Some(all)) => all.xid_snapshot(ts)?,
         };
-        Ok(SnapshotParts { oldest: sees.oldest, next: sees.next, running: sees.running })
+        if sees.is_final && state.snapshot.is_some() {
+            state.sees = Some(sees.clone());
+        }
+        Ok(sees)
     }
 
     /// A statement begins under these modes, with so many savepoints open.

@@ -76,7 +76,7 @@ pub trait MetaLeader: Send + Sync {
         txn: Transaction,
         changes: Vec<Change>,
         jobs: Option<SessionJobs>,
-    ) -> Pending<txn::Result<()>>;
+    ) -> Pending<txn::Result<Option<Ts>>>;
     /// Drives the session's jobs to their end. If the future is dropped, they go on alone.
     fn run_jobs(&self, pid: i32, lock_timeout: Option<Duration>) -> Pending<()>;
     /// Makes `run_jobs` undo them.

@@ -8,7 +8,7 @@
 mod stored;
 
 use super::peers::MetaLeader;
-use super::{RunningXid, XidStatus, Xids};
+use super::{RunningXid, Xids};
 use crate::catalog::store::catalog_span;
 use crate::catalog::{CatalogStore, PREPARED_IN_TABLES, PREPARED_SERIALIZABLE, Requirements};
 use crate::words::Ending;
@@ -18,6 +18,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use storage::Ts;
 use storage::engine::RangeId;
 use stored::{Header, Parts, RETRY_INTERVAL, Rows};
 use txn::{Transaction, TxnDb, TxnOptions, UnrestoredTables};
@@ -143,8 +144,9 @@ impl PreparedTransactions {
         requirements: &dyn Requirements,
         info: PreparedInfo,
         mut txn: Transaction,
-        xid: Option<RunningXid>,
+        mut xid: Option<RunningXid>,
     ) -> Result<()> {
+        xid.iter_mut().for_each(|xid| xid.record_commit_in(&mut txn));
         if let Some(meta_leader) = &self.meta_leader {
             return meta_leader.prepare(info, txn, xid).await;
         }
@@ -215,22 +217,26 @@ impl PreparedTransactions {
         let outcome = match (prepared.rows.exist(db).await, ending) {
             (Err(error), _) => Err(txn_error(error)),
             // A commit with an unknown outcome.
-            (Ok(false), Ending::Commit) => Ok(()),
+            (Ok(false), Ending::Commit) => Ok(None),
             (Ok(false), Ending::Rollback) => {
                 self.all.lock().remove(gid);
                 return Err(unknown(gid));
             }
             (Ok(true), Ending::Commit) => prepared.commit(db, gid).await,
-            (Ok(true), Ending::Rollback) => prepared.roll_back(db).await,
+            (Ok(true), Ending::Rollback) => prepared.roll_back(db).await.map(|()| None),
         };
-        if outcome.is_err() {
-            self.put_back(gid, prepared);
-            return outcome;
-        }
+        let ts = match outcome {
+            Ok(ts) => ts,
+            Err(error) => {
+                prepared.xid.iter().for_each(RunningXid::cancel_commit);
+                self.put_back(gid, prepared);
+                return Err(error);
+            }
+        };
         self.all.lock().remove(gid);
         let Prepared { txn, xid, rows, .. } = prepared;
         if let (Some(xid), Ending::Commit) = (xid, ending) {
-            xid.ends(XidStatus::Committed);
+            xid.commits(ts);
         }
         rows.parts.into_iter().for_each(|parts| parts.remove_later(db));
         txn.release_detached().await;
@@ -295,7 +301,7 @@ impl Prepared {
         Ok(())
     }
 
-    async fn commit(&mut self, db: &Arc<TxnDb>, gid: &str) -> Result<()> {
+    async fn commit(&mut self, db: &Arc<TxnDb>, gid: &str) -> Result<Option<Ts>> {
         if let Some((parts, catalog)) = self.missing_parts() {
             parts.read(db, catalog).await.and_then(|states| self.add_parts(states)).map_err(txn_error)?;
         }
@@ -310,7 +316,8 @@ impl Prepared {
         self.txn.forget_required(&catalog_span());
         let serialized = self.txn.serialize();
         self.rows.delete(&mut self.txn);
-        self.txn.commit_detached(&serialized).await.map(drop).map_err(txn_error)
+        self.xid.iter().for_each(RunningXid::begin_commit);
+        self.txn.commit_detached(&serialized).await.map(|commit| commit.ts).map_err(txn_error)
     }
 
     async fn roll_back(&self, db: &Arc<TxnDb>) -> Result<()> {

@@ -4,21 +4,25 @@
 //! (`txn::Transaction::set_tag`). Numbers come from blocks that small transactions of their own reserve; a restart skips the
 //! rest of a block.
 //!
-//! A snapshot determines which numbers it sees: those below `next` that were not running when it was taken. Statements take
-//! their snapshots without calling this module. They note how many transactions had ended (`ended`), and code that needs the
-//! numbers later counts those that have ended since as running.
+//! `listing` tells which numbers a snapshot sees. `records` keeps the outcomes that clients may ask for after a restart.
 //!
 //! A gateway borrows blocks from the meta leader, and tracks its own transactions. Ids from blocks do not ascend across nodes,
 //! so they are *provisional*: a transaction that shows its id first swaps it for the meta leader's next one.
+
+mod listing;
+mod records;
+
+pub use listing::{XidListing, XidSnapshot};
 
 use super::counter::{self, reserve};
 use super::peers::{MetaLeader, block_on};
 use crate::{Result, SqlError, SqlState};
 use cluster::rpc::Channel;
+use listing::{Committing, Ended};
 use parking_lot::Mutex;
-use std::collections::{BTreeSet, VecDeque};
+use records::Unwritten;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use storage::Ts;
@@ -32,8 +36,7 @@ const FIRST: u64 = 1000;
 const BLOCK: u64 = 65_536;
 /// The same for a gateway. Each listing of a snapshot's transactions discards its blocks.
 const BORROWED_BLOCK: u64 = 1024;
-/// How many ended and how many failed transactions are remembered.
-const MAX_ENDED: usize = 65_536;
+/// How many failed transactions are remembered.
 const MAX_FAILED: usize = 100_000;
 /// Between two attempts to reserve a block on a full disk.
 const FULL_DISK_PAUSE: Duration = Duration::from_millis(100);
@@ -45,8 +48,6 @@ pub struct Xids {
     meta_leader: Option<Arc<dyn MetaLeader>>,
     runtime: Handle,
     state: Mutex<XidState>,
-    /// How many transactions with a number have ended.
-    ended: AtomicU64,
 }
 
 struct XidState {
@@ -57,10 +58,11 @@ struct XidState {
     refusal: Option<SqlError>,
     /// The status of lower ids is unknown unless it is recorded elsewhere.
     known_from: u64,
-    running: BTreeSet<u64>,
-    /// The last that have ended, oldest first, each with the node's snapshot at its end.
-    ended: VecDeque<(u64, Ts)>,
+    running: BTreeMap<u64, Option<Committing>>,
+    /// The last that have ended, oldest first.
+    ended: VecDeque<Ended>,
     failed: BTreeSet<u64>,
+    unwritten: Unwritten,
     /// At a gateway: a snapshot takes all lower ids for assigned.
     floor: u64,
     /// At the meta leader: the gateways that know the outcomes of some ids.
@@ -76,9 +78,18 @@ impl XidState {
         self.fetching
     }
 
+    fn note_failure(&mut self, xid: u64) {
+        self.failed.insert(xid);
+        if self.failed.len() > MAX_FAILED
+            && let Some(oldest) = self.failed.pop_first()
+        {
+            self.known_from = self.known_from.max(oldest + 1);
+        }
+    }
+
     /// The status of an id that has been assigned.
     fn status(&self, xid: u64) -> Option<XidStatus> {
-        if self.running.contains(&xid) {
+        if self.running.contains_key(&xid) {
             Some(XidStatus::InProgress)
         } else if xid < self.known_from {
             None
@@ -88,17 +99,6 @@ impl XidState {
             Some(XidStatus::Committed)
         }
     }
-}
-
-/// Which transactions a snapshot sees.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct XidSnapshot {
-    /// All lower ids have ended.
-    pub oldest: u64,
-    /// No id at or above this one has begun.
-    pub next: u64,
-    /// The ids in between that are in progress, ascending.
-    pub running: Vec<u64>,
 }
 
 /// The status of a transaction.
@@ -143,19 +143,14 @@ impl Xids {
             spare: None,
             fetching: false,
             refusal: None,
-            running: BTreeSet::new(),
+            running: BTreeMap::new(),
             ended: VecDeque::new(),
             failed: BTreeSet::new(),
+            unwritten: Unwritten::default(),
             floor: 0,
             borrowers: vec![],
         };
-        Arc::new(Xids {
-            db: db.clone(),
-            meta_leader,
-            runtime: Handle::current(),
-            state: Mutex::new(state),
-            ended: AtomicU64::new(0),
-        })
+        Arc::new(Xids { db: db.clone(), meta_leader, runtime: Handle::current(), state: Mutex::new(state) })
     }
 
     /// A new number. Its transaction runs until it is dropped.
@@ -191,8 +186,8 @@ impl Xids {
     }
 
     fn begin(self: &Arc<Self>, state: &mut XidState, xid: u64, is_provisional: bool) -> RunningXid {
-        state.running.insert(xid);
-        RunningXid { xids: self.clone(), xid, is_provisional, outcome: XidStatus::Aborted }
+        state.running.insert(xid, None);
+        RunningXid { xids: self.clone(), xid, is_provisional, unrecorded: None, ending: Ending::Aborted }
     }
 
     /// At the meta leader: up to `count` ids for a gateway.
@@ -253,44 +248,12 @@ impl Xids {
         }
     }
 
-    /// To be read before a snapshot is taken, for `seen_since`.
-    pub fn ended(&self) -> u64 {
-        self.ended.load(Ordering::Acquire)
-    }
-
-    /// What a snapshot sees that was taken when so many transactions had ended. 72000 when too many have since.
-    pub fn seen_since(&self, ended: u64) -> Result<XidSnapshot> {
-        let state = self.state.lock();
-        let since = usize::try_from(self.ended() - ended).unwrap_or(usize::MAX);
-        if since > state.ended.len() {
-            return Err(too_old());
-        }
-        let since = state.ended.iter().rev().take(since).map(|(xid, _)| xid);
-        Ok(XidSnapshot::new(state.block.start, state.running.iter().chain(since).copied()))
-    }
-
     /// The id that is assigned or lent next.
     pub fn next(&self) -> u64 {
         self.state.lock().block.start
     }
 
-    /// This node's transactions that the snapshot at `ts` does not see. No id below `next` is assigned from now on.
-    pub fn unseen_at(&self, ts: Ts, next: u64) -> Result<Vec<u64>> {
-        let mut state = self.state.lock();
-        state.floor = state.floor.max(next);
-        state.spare.take_if(|spare| spare.start < next);
-        if state.block.start < next {
-            state.block.start = state.block.end;
-        }
-        let later = state.ended.iter().rev().take_while(|(_, ended)| *ended > ts).map(|(xid, _)| *xid);
-        let later: Vec<u64> = later.collect();
-        if later.len() == MAX_ENDED {
-            return Err(too_old());
-        }
-        Ok(state.running.iter().copied().chain(later).collect())
-    }
-
-    /// The status of a transaction; `None` if it is no longer known. 22023 for a future id. One that another
+    /// The status of a transaction; `None` if only `recall` can tell. 22023 for a future id. One that another
     /// node has assigned counts as committed.
     pub fn status(&self, xid: u64) -> Result<Option<XidStatus>> {
         let mut state = self.state.lock();
@@ -302,22 +265,25 @@ impl Xids {
         Ok(state.status(xid))
     }
 
-    fn end(&self, xid: u64, outcome: XidStatus) {
+    fn end(&self, xid: u64, ending: Ending) {
         let mut state = self.state.lock();
-        state.running.remove(&xid);
-        state.ended.push_back((xid, self.db.snapshot_ts()));
-        if state.ended.len() > MAX_ENDED {
-            state.ended.pop_front();
-        }
-        if outcome == XidStatus::Aborted {
-            state.failed.insert(xid);
-            if state.failed.len() > MAX_FAILED
-                && let Some(oldest) = state.failed.pop_first()
-            {
-                state.known_from = state.known_from.max(oldest + 1);
+        let committing = state.running.remove(&xid).flatten();
+        let now = self.db.snapshot_ts();
+        let seen_from = match ending {
+            Ending::Committed(Some(ts)) => ts,
+            Ending::Committed(None) | Ending::Aborted => now,
+            Ending::Unknown | Ending::HandedOver => Ts::MAX,
+        };
+        committing.into_iter().for_each(|committing| committing.decide(seen_from));
+        match ending {
+            Ending::Unknown => drop(state.running.insert(xid, None)),
+            Ending::HandedOver => {}
+            Ending::Committed(_) => state.note_end(xid, seen_from, now),
+            Ending::Aborted => {
+                state.note_end(xid, seen_from, now);
+                state.note_failure(xid);
             }
         }
-        self.ended.fetch_add(1, Ordering::Release);
     }
 }
 
@@ -326,48 +292,48 @@ fn being_reserved() -> SqlError {
         .with_hint("Run the transaction again.")
 }
 
-fn too_old() -> SqlError {
-    SqlError::new(SqlState::SNAPSHOT_TOO_OLD, "the statement's snapshot is too old to list its transactions")
+/// How the owner of a `RunningXid` has let go of it.
+#[derive(Clone, Copy)]
+enum Ending {
+    /// With the timestamp of its versions, if it has written any.
+    Committed(Option<Ts>),
+    Aborted,
+    /// It stays in progress until the node restarts.
+    Unknown,
+    HandedOver,
 }
 
-impl XidSnapshot {
-    /// `running` may be in any order, and hold ids from `next` on.
-    pub fn new(next: u64, running: impl IntoIterator<Item = u64>) -> XidSnapshot {
-        let running: BTreeSet<u64> = running.into_iter().filter(|xid| *xid < next).collect();
-        XidSnapshot {
-            oldest: running.first().copied().unwrap_or(next),
-            next,
-            running: running.into_iter().collect(),
-        }
-    }
-}
-
-/// The number of a transaction that runs; without `commits` it counts as rolled back.
+/// The number of a transaction that runs. If it is dropped, the transaction counts as rolled back.
 pub struct RunningXid {
     xids: Arc<Xids>,
     pub xid: u64,
     /// See the module.
     pub is_provisional: bool,
-    outcome: XidStatus,
+    /// The time at which a client got the id, until the transaction carries the record of its commit.
+    unrecorded: Option<i64>,
+    ending: Ending,
 }
 
 impl RunningXid {
-    /// The transaction has committed, or its outcome is unknown: then it stays in progress until the node restarts.
-    pub fn ends(mut self, outcome: XidStatus) {
-        self.outcome = outcome;
+    /// The transaction has committed at this timestamp, or without writes.
+    pub fn commits(mut self, ts: Option<Ts>) {
+        self.record_commit_later();
+        self.ending = Ending::Committed(ts);
+    }
+
+    /// The outcome of its commit is unknown.
+    pub fn stays_in_doubt(mut self) {
+        self.ending = Ending::Unknown;
     }
 
     /// The meta leader has adopted it.
-    pub fn hand_over(self) {
-        self.xids.state.lock().running.remove(&self.xid);
-        self.ends(XidStatus::InProgress);
+    pub fn hand_over(mut self) {
+        self.ending = Ending::HandedOver;
     }
 }
 
 impl Drop for RunningXid {
     fn drop(&mut self) {
-        if self.outcome != XidStatus::InProgress {
-            self.xids.end(self.xid, self.outcome);
-        }
+        self.xids.end(self.xid, self.ending);
     }
 }

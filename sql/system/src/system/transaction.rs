@@ -3,7 +3,7 @@
 use super::{SetTable, SystemContext, Table};
 use crate::functions::args::invalid;
 use crate::functions::set::{self, Rows};
-use crate::shared::XidStatus;
+use crate::shared::{XidSnapshot, XidStatus};
 use crate::types::transaction::SnapshotParts;
 use crate::types::{Datum, compare, tid};
 use crate::{Oid, Result, SqlError};
@@ -28,7 +28,7 @@ fn snapshot(value: &Datum) -> Result<SnapshotParts> {
 fn status(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     let Some(node) = &cx.session.node else { return Ok(Datum::Null) };
     let xid = number(&args[0])?;
-    Ok(match node.peers.all().map_or_else(|| node.xids.status(xid), |all| all.xid_status(xid))? {
+    Ok(match node.peers.all().map_or_else(|| node.xids.lasting_status(xid), |all| all.xid_status(xid))? {
         None => Datum::Null,
         Some(XidStatus::InProgress) => Datum::text("in progress"),
         Some(XidStatus::Committed) => Datum::text("committed"),
@@ -71,11 +71,16 @@ pub(crate) const TABLE: Table = &[
         other => Err(SqlError::internal(format!("no transaction number: {other:?}"))),
     }),
     ("pg_export_snapshot", |cx, _| cx.session.locks.identity.export(cx.session).map(Datum::text)),
-    ("pg_current_xact_id", |cx, _| cx.session.locks.identity.xid(cx.session).map(xid8)),
+    ("pg_current_xact_id", |cx, _| cx.session.locks.identity.recorded_xid(cx.session).map(xid8)),
     ("pg_current_xact_id_if_assigned", |cx, _| {
-        Ok(cx.session.locks.identity.xid_if_assigned(cx.session)?.map_or(Datum::Null, xid8))
+        let identity = &cx.session.locks.identity;
+        identity.assigned_xid().map_or(Ok(Datum::Null), |_| identity.recorded_xid(cx.session).map(xid8))
     }),
-    ("pg_current_snapshot", |cx, _| cx.session.locks.identity.xids(cx.session).map(|parts| parts.value())),
+    ("own_xmin", |cx, _| Ok(Datum::Oid(Oid(cx.session.locks.identity.xid(cx.session)? as u32)))),
+    ("pg_current_snapshot", |cx, _| {
+        let XidSnapshot { oldest, next, running, .. } = cx.session.locks.identity.xids(cx.session)?;
+        Ok(SnapshotParts { oldest, next, running }.value())
+    }),
     ("pg_snapshot_xmin", |_, args| Ok(xid8(snapshot(&args[0])?.oldest))),
     ("pg_snapshot_xmax", |_, args| Ok(xid8(snapshot(&args[0])?.next))),
     ("pg_visible_in_snapshot", |_, args| Ok(Datum::Bool(snapshot(&args[1])?.sees(number(&args[0])?)))),

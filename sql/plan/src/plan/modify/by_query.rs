@@ -220,14 +220,10 @@ fn replace_system(exprs: &mut [Expr], column: i16, value: &dyn Fn() -> Expr) -> 
     exprs.iter_mut().try_for_each(|expr| rewrite::expr(expr, 0, &mut replace))
 }
 
-/// `pg_current_xact_id()::xid`.
+/// `own_xmin()`, which is `pg_current_xact_id()::xid` without the cost of storing the transaction's outcome.
 fn own_xid() -> Expr {
-    const CURRENT: Oid = Oid(5059);
-    const AS_XID: Oid = Oid(5071);
-    let call = |function, args, ty| {
-        Expr::new(ExprKind::Call { function, operator: Oid::NONE, args }, TypeRef::of(ty))
-    };
-    call(AS_XID, vec![call(CURRENT, vec![], Oid::XID8)], Oid::XID)
+    const OWN_XMIN: Oid = Oid(15_047);
+    Expr::new(ExprKind::Call { function: OWN_XMIN, operator: Oid::NONE, args: vec![] }, TypeRef::of(Oid::XID))
 }
 
 /// The columns of its own query that an expression reads, in subqueries too, each once.
