@@ -199,20 +199,3 @@ async fn a_database_keeps_the_locale_that_it_was_created_with() {
     }
     server.shutdown().await.unwrap();
 }
-
-/// PostgreSQL rejects these definitions, so no suite can have them.
-#[tokio::test(flavor = "multi_thread")]
-async fn a_regrole_literal_keeps_its_role() {
-    let dir = tempfile::tempdir().unwrap();
-    let server = start(options(dir.path())).await;
-    let client = connect(&server).await;
-    let first = "create role ann; create view keeper as select 'ann'::regrole as who;
-                 create table t (who regrole default 'ann' check (who = 'ann'::regrole));
-                 alter role ann rename to anna; create role ann; insert into t default values";
-    query_rows(&client, first).await.unwrap();
-    assert_eq!(query_rows(&client, "select * from t, keeper").await.unwrap(), ["anna|anna"]);
-    let shown = "select pg_get_expr(adbin, adrelid) from pg_attrdef where adrelid = 't'::regclass";
-    assert_eq!(query_rows(&client, shown).await.unwrap(), ["'anna'::regrole"]);
-    query_rows(&client, "drop role anna").await.unwrap();
-    assert_eq!(query_rows(&client, "select who = 'ann'::regrole from keeper").await.unwrap(), ["f"]);
-}

@@ -36,6 +36,7 @@ mod saga_calls;
 mod sagas;
 mod schema_change;
 mod secure;
+mod shadowing;
 mod statistics;
 mod support;
 mod versions;

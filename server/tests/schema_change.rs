@@ -87,7 +87,7 @@ async fn a_column_changes_its_type_while_others_write() {
     let dir = tempfile::tempdir().unwrap();
     let server = start(options(dir.path())).await;
     let client = connect(&server).await;
-    let table = "create table t (id int primary key, v text unique check (v::text <> '13'));
+    let table = "create table t (id int primary key, v text unique check (v::varchar <> '13'));
                  insert into t select i, i::text from generate_series(1, 5) i";
     client.batch_execute(table).await.unwrap();
     let to_int = "alter table t alter v type int using v::int";

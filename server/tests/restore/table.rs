@@ -148,7 +148,7 @@ async fn in_another_cluster_everything_is_found_by_name() {
          alter table diary owner to ann; grant select on diary to bob, cyd; alter table diary enable row level security;
          create policy of_bob on diary to bob using (n in (select n from member where name = current_user));
          create policy of_cyd on diary to cyd using (true);
-         create table heap (a int, keeper regrole default 'ann'); insert into heap select generate_series(1, 200)",
+         create table heap (a int, keepers regrole[] default '{ann}'); insert into heap select generate_series(1, 200)",
     )
     .await;
     old.run(&format!("backup cluster to {backup_dir}")).await;
@@ -220,7 +220,7 @@ async fn in_another_cluster_everything_is_found_by_name() {
     db.run(&format!("restore table heap from {backup_dir}")).await;
     db.run("insert into heap select generate_series(201, 400)").await;
     assert_eq!(db.rows("select count(distinct a) from heap").await, "400");
-    assert_eq!(db.rows("select keeper from heap where a = 400").await, "ann");
+    assert_eq!(db.rows("select keepers from heap where a = 400").await, "{ann}");
     here.stop().await;
 }
 

@@ -1,7 +1,7 @@
 //! The binder turns syntax into the typed tree. It resolves names, types, functions and coercions as PostgreSQL's analyzer
 //! does.
 //!
-//! - `scope`: what names are visible where; `suggest`: the hints for misspelt ones.
+//! - `scope`: what names are visible where; `search`: in which schemas they are looked up; `suggest`: the hints for misspelt ones.
 //! - `names`: names of objects under a search path, in and out of the `reg…` types.
 //! - `expr` and `special`: expressions; `membership`, `row`, `subquery`: those of several values.
 //! - `call`: functions, `user_call`, `inline`, `body`: user-defined ones; `volatility`: which are immutable; `procedure`: CALL; `aggregate` and `window`: calls over many rows.
@@ -13,7 +13,7 @@
 //!   `locale`: the order of texts.
 //! - `xml`: the functions of SQL/XML; `json`: the forms of SQL/JSON.
 //! - `budget`: the limit on the size of the tree.
-//! - `typename`: type names; `literal`: constants; `implied`: when one predicate implies another.
+//! - `typename`: type names; `literal`: constants, `object_literal`: those that name objects; `implied`: when one predicate implies another.
 //! - `select`, `with` and its `traversal`, `from` with `table_function`, `group`, `dml` with `assign`, `element` and `conflict`, `merge`:
 //!   whole statements; `stored`: those of views, `updatable` and `view_update`: changes through one; `subfield`: changes of a column's
 //!   fields; `security` and `row_security`: policies. `rule`: rules; `written`: statements before rules, views and policies change them.
@@ -47,6 +47,7 @@ mod membership;
 mod mention;
 mod merge;
 pub mod names;
+mod object_literal;
 mod order;
 mod procedure;
 mod resolve;
@@ -57,6 +58,7 @@ mod row_security;
 mod rule;
 mod sample;
 mod scope;
+mod search;
 mod security;
 mod select;
 mod special;
@@ -89,12 +91,13 @@ pub use group::keys_relied_on;
 pub use implied::{conjuncts_of, is_implied, truth_test};
 pub use inline::inline_set_functions;
 pub use json::{evaluate_json_operands, json_operation, json_returning};
-pub use literal::with_times_read;
+pub use literal::{time_literal, with_times_read};
 pub use locale::without_collation;
 pub use locale::{call_collation, call_types, has_own_locale, is_text};
-pub use mention::{Mentions, TextKind, check_trigger_schemas, mentions, stored_mentions};
+pub use mention::{Mentions, TextKind, check_trigger_schemas, mentions, new_mentions, stored_mentions};
 pub use names::Names;
 pub use names::function::shown as function_shown;
+pub use object_literal::reject_role_literals;
 pub use procedure::bind_call;
 pub use rule::bind_rule;
 pub use scope::{not_assigned, system_column_name, system_column_number, system_column_type};
@@ -148,6 +151,8 @@ pub struct ParamTypes {
     label: Option<String>,
     /// What the other names of the statement mean, in an unquoted function body.
     stored: Option<Arc<StoredQuery>>,
+    /// The initial `Binder::home`.
+    home: Option<Oid>,
 }
 
 /// How to resolve a name that matches both a parameter and a column.
@@ -416,6 +421,7 @@ pub fn functions_called(
 }
 
 fn settled(mut binder: Binder<'_>, expr: Expr, want: Option<TypeRef>) -> Result<Expr> {
+    binder.admit_casts();
     match want {
         Some(want) => binder.assign(expr, want, None),
         None => Ok(binder.unknown_to_text(expr)),
@@ -589,7 +595,7 @@ fn over_change(
     let mut params = ParamTypes::default();
     let mut binder = Binder::new(catalog, &search_path, &session, &mut params, text);
     binder.as_written = as_written;
-    binder.names = Naming::Shown;
+    (binder.names, binder.home) = (Naming::Shown, Some(table.schema));
     binder.push_level();
     let descriptor = Arc::new(Descriptor::Table(table.clone()));
     binder.add_table(&descriptor, "old".to_owned(), false)?;
@@ -641,6 +647,10 @@ struct Binder<'a> {
     /// The current context, if it forbids a recursive reference.
     working_in: Option<&'static str>,
     names: Naming<'a>,
+    /// The text that is traced is that of a new definition, which has no bindings yet.
+    traces_new_text: bool,
+    /// The schema of the object that stores the text, if that is known.
+    home: Option<Oid>,
     /// Those at the end of `text`, parsed on first use.
     bindings: OnceCell<Bindings>,
     /// The tree is only deparsed, so calls keep their arguments as written.
@@ -667,6 +677,7 @@ impl<'a> Binder<'a> {
         text: &'a str,
     ) -> Binder<'a> {
         Binder {
+            home: params.home,
             catalog,
             search_path,
             session,
@@ -676,6 +687,7 @@ impl<'a> Binder<'a> {
             clause: Clause::Select,
             working_in: None,
             names: Naming::Current,
+            traces_new_text: false,
             bindings: OnceCell::new(),
             as_written: false,
             needs_domains: false,

@@ -187,7 +187,8 @@ impl SessionInfo {
 
     /// The schema of the session's temporary objects, once there is one.
     pub fn temporary_schema(&self, catalog: &CatalogSnapshot) -> Option<Oid> {
-        catalog.schema(&self.temporary_schema_name())
+        let is_visible = self.security_context != SecurityContext::Delegated;
+        catalog.schema(&self.temporary_schema_name()).filter(|_| is_visible)
     }
 
     /// Whether a schema holds the temporary objects of another session.
@@ -215,7 +216,12 @@ impl SessionInfo {
         schemas
     }
 
-    /// Its name: sessions have numbers of their own.
+    /// The schemas that a search path lists before `pg_catalog`. Only their objects hide built-in types and system catalogs.
+    pub fn before_pg_catalog(&self, path: &[Oid], catalog: &CatalogSnapshot) -> Vec<Oid> {
+        self.schemas(&path[..path.iter().position(|it| *it == Oid::PG_CATALOG).unwrap_or(0)], catalog)
+    }
+
+    /// The name of the temporary schema: sessions have numbers of their own.
     pub fn temporary_schema_name(&self) -> String {
         temporary_schema_of(self.pid)
     }
@@ -236,6 +242,12 @@ impl SessionInfo {
         }
         self.locks.settle(self.lock_timeout()).await
     }
+}
+
+/// A search path with `pg_catalog`, which comes first unless the path lists it.
+pub fn with_pg_catalog(path: &[Oid]) -> impl Iterator<Item = Oid> {
+    let implicit = (!path.contains(&Oid::PG_CATALOG)).then_some(Oid::PG_CATALOG);
+    implicit.into_iter().chain(path.iter().copied())
 }
 
 /// The name of a session's temporary schema.

@@ -399,6 +399,7 @@ fn word_prefix(parser: &mut Parser, word: &Word, token: &TokenWithSpan) -> Optio
             "operator" if next == Token::LParen => return Some(qualified_operator(parser, token.span)),
             "substring" if next == Token::LParen => {
                 return match substring_keyword(parser)? {
+                    Keyword::NoKeyword => Some(name_prefix(parser)),
                     Keyword::SIMILAR => Some(substring_similar(parser)),
                     _ => Some(substring_for(parser)),
                 };
@@ -441,15 +442,17 @@ fn word_prefix(parser: &mut Parser, word: &Word, token: &TokenWithSpan) -> Optio
     Some(name_prefix(parser))
 }
 
-/// The SIMILAR or FOR between the arguments of the SUBSTRING that begins here. `sqlparser` reads the other forms.
+/// The SIMILAR or FOR between the arguments of the SUBSTRING that begins here, or `NoKeyword` for the comma of an ordinary
+/// call. `sqlparser` reads the other forms.
 fn substring_keyword(parser: &Parser) -> Option<Keyword> {
     let is_at = |n: usize, keyword: Keyword| matches!(&parser.peek_nth_token_ref(n).token, Token::Word(w) if w.keyword == keyword);
     let mut depth = 0_usize;
     for n in 1.. {
         match &parser.peek_nth_token_ref(n).token {
-            Token::LParen => depth += 1,
-            Token::RParen if depth == 1 => return None,
-            Token::RParen => depth -= 1,
+            Token::LParen | Token::LBracket => depth += 1,
+            Token::RParen | Token::RBracket if depth == 1 => return None,
+            Token::RParen | Token::RBracket => depth -= 1,
+            Token::Comma if depth == 1 => return Some(Keyword::NoKeyword),
             Token::Word(word) if depth == 1 => match word.keyword {
                 Keyword::SIMILAR if !is_at(n + 1, Keyword::TO) => return Some(Keyword::SIMILAR),
                 Keyword::FOR if !is_at(n - 1, Keyword::COLLATION) => return Some(Keyword::FOR),

@@ -76,6 +76,8 @@ pub type Span = (usize, usize);
 /// A compiled pattern.
 #[derive(Debug)]
 pub struct Regex {
+    /// A back reference ignores the case of ASCII letters only, but the crate ignores that of all letters.
+    folds_too_much: bool,
     root: Node,
     /// Finds where a match begins; `None` when the crate cannot express the pattern.
     search: Option<fancy_regex::Regex>,
@@ -139,11 +141,30 @@ impl Regex {
         let prefilter = (is_small && root.looks_around() && !captures)
             .then(|| translated(&root.clone().without_lookaround()))
             .flatten();
-        Ok(Regex { flat: Flat::new(&root), root, search, prefilter, groups })
+        let folds_too_much = flags.alphabet == Alphabet::Ascii && root.has_caseless_back_reference();
+        Ok(Regex { folds_too_much, flat: Flat::new(&root), root, search, prefilter, groups })
+    }
+
+    /// Fails with 0A000 if the crate could take two letters of the text for the same, which the collation tells apart.
+    fn check_cases(&self, text: &str) -> Result<()> {
+        if !self.folds_too_much || text.is_ascii() {
+            return Ok(());
+        }
+        let all: std::collections::BTreeSet<char> = text.chars().collect();
+        let has_other_case = |c: &char| {
+            c.to_lowercase().chain(c.to_uppercase()).any(|other| other != *c && all.contains(&other))
+        };
+        if all.iter().filter(|c| !c.is_ascii()).any(has_other_case) {
+            let what =
+                "a case-insensitive back reference over both cases of a non-ASCII letter under collation C";
+            return Err(SqlError::not_built(what));
+        }
+        Ok(())
     }
 
     /// Whether any part of the text matches.
     pub fn is_match(&self, text: &str) -> Result<bool> {
+        self.check_cases(text)?;
         if self.prefilter.as_ref().is_some_and(|prefilter| matches!(prefilter.is_match(text), Ok(false))) {
             return Ok(false);
         }
@@ -201,6 +222,7 @@ impl Regex {
         if self.root.has_choice() {
             return Err(SqlError::not_built("a regular expression with alternation and back references"));
         }
+        self.check_cases(text)?;
         let Some(search) = &self.search else { return Ok(None) };
         let captures = search.captures_from_pos(text, from).map_err(too_complex)?;
         Ok(captures.map(|captures| {

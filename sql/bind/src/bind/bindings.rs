@@ -1,6 +1,7 @@
 //! Recording and replaying what the names in a definition mean (`catalog::bindings`), and which columns it reads.
 
 use super::Binder;
+use super::row_key::record_of;
 use super::stored::Naming;
 use crate::catalog::{
     Bindings, CALL_KEY, CatalogSnapshot, Descriptor, EXTENSION_KEY, StoredQuery, StoredRowType,
@@ -20,8 +21,18 @@ impl Binder<'_> {
 
     /// Adds the table that an expression belongs to.
     pub(super) fn add_own_table(&mut self, table: &TableDescriptor) -> Result<()> {
+        self.home = self.home.or(self.catalog.get(table.oid).map(|_| table.schema));
         let name = self.bindings().and_then(|it| it.table.as_ref()).unwrap_or(&table.name).clone();
         self.add_table(&Arc::new(Descriptor::Table(table.clone())), name, true).map(drop)
+    }
+
+    /// Allows every cast from now on. The type that an expression is assigned to can change after its creation.
+    pub(super) fn admit_casts(&mut self) {
+        self.bindings();
+        self.bindings
+            .get_mut()
+            .into_iter()
+            .for_each(|it| it.objects.retain(|(key, _)| key != Bindings::CASTS_KEY));
     }
 
     /// The type, collation or object that a key is bound to.
@@ -126,12 +137,17 @@ impl Binder<'_> {
     /// A whole-row reference in a stored definition has the relation's current columns and names. New columns are added to its
     /// range unnamed, so that the text cannot refer to them.
     pub(super) fn with_current_fields(&mut self, row: Expr, column: ColumnRef) -> Expr {
-        if self.as_written || self.stored_relations().is_empty() {
+        if self.as_written || !self.is_stored() {
             return row;
         }
+        let has_relations = !self.stored_relations().is_empty();
         let level = self.levels.iter_mut().rev().nth(usize::from(column.levels_up));
         let entry = level.and_then(|level| level.query.ranges.get_mut(column.range.0 as usize));
-        let (Some(entry), Some(shape)) = (entry, self.catalog.row_shape(row.ty.oid)) else { return row };
+        let Some(entry) = entry else { return row };
+        if matches!(entry.kind, FromKind::Functions { .. }) {
+            return with_added_attributes(self.catalog, row, entry);
+        }
+        let Some(shape) = self.catalog.row_shape(row.ty.oid).filter(|_| has_relations) else { return row };
         let columns = match &mut entry.kind {
             FromKind::Subquery { query, .. } if query.secured_table().is_some() => {
                 &mut query.ranges[0].columns
@@ -176,6 +192,30 @@ impl Binder<'_> {
             }
         }
         (0..flags.len()).filter(|at| flags[*at]).collect()
+    }
+}
+
+/// The whole row of a function in FROM, with the attributes that the function's row type has gained since the text was stored.
+fn with_added_attributes(catalog: &CatalogSnapshot, row: Expr, entry: &mut FromEntry) -> Expr {
+    let FromKind::Functions { calls, ordinality: false } = &mut entry.kind else { return row };
+    let ([only], ExprKind::Column(ColumnRef { column: 0, .. })) = (&mut calls[..], &row.kind) else {
+        return row;
+    };
+    let Some(shape) = catalog.row_shape(only.call.ty.oid).filter(|_| only.spread) else { return row };
+    for field in shape.fields.iter().skip(only.columns.len()) {
+        only.columns.push((String::new(), field.base));
+        entry.columns.push(FromColumn {
+            name: String::new(),
+            ty: field.base,
+            number: only.columns.len() as i16,
+        });
+    }
+    if only.columns.iter().all(|(name, _)| !name.is_empty()) {
+        return row;
+    }
+    Expr {
+        ty: record_of(catalog, shape.fields.iter().map(|it| it.base)).with_typmod(shape.modifier()),
+        ..row
     }
 }
 

@@ -4,8 +4,11 @@
 use super::{BindContext, bind_expr_text, bind_stored_expr, bind_with_calls, is_polymorphic};
 use crate::catalog::stored_text::FUNCTION_OID_PREFIX;
 use crate::catalog::{CatalogSnapshot, FunctionDescriptor, TableDescriptor};
+use crate::info::SessionInfo;
 use crate::ir::{Expr, ExprKind, Properties, rewrite};
+use crate::privilege::member::has_privileges_of;
 use crate::registry::{ProcRow, Registry};
+use crate::syntax::escapes::with_marks;
 use crate::syntax::lexer::tokens;
 use crate::syntax::parse_function;
 use crate::syntax::plpgsql::program::{Command, Header, Op, Program, QuerySource, Reading, ReturnKind};
@@ -14,6 +17,7 @@ use crate::words::FunctionLanguage;
 use crate::{Oid, Result, SqlError, SqlState};
 use sql_types::version::PostgresVersion;
 use sqlparser::tokenizer::Token;
+use std::borrow::Cow;
 
 /// The implicit variables of a trigger function.
 const OF_TRIGGERS: [&str; 12] = [
@@ -55,6 +59,26 @@ pub fn gives(function: &FunctionDescriptor) -> ReturnKind {
         _ if function.returns.oid == Oid::TRIGGER => ReturnKind::Trigger,
         _ => ReturnKind::Value,
     }
+}
+
+/// A text of SQL in which each string has an `E` if the session reads its backslashes as escapes.
+pub fn with_escapes<'t>(text: &'t str, session: &SessionInfo) -> Result<Cow<'t, str>> {
+    let is_conforming = || session.settings.get("standard_conforming_strings").is_none_or(|it| it == "on");
+    if !text.contains('\\') || is_conforming() {
+        return Ok(Cow::Borrowed(text));
+    }
+    Ok(Cow::Owned(with_marks(text)?.0))
+}
+
+/// A function with its body as `with_escapes` gives it. `session` has the function's own settings.
+pub fn as_read<'f>(
+    function: &'f FunctionDescriptor,
+    session: &SessionInfo,
+) -> Result<Cow<'f, FunctionDescriptor>> {
+    Ok(match with_escapes(&function.body, session)? {
+        Cow::Borrowed(_) => Cow::Borrowed(function),
+        Cow::Owned(body) => Cow::Owned(FunctionDescriptor { body, ..function.clone() }),
+    })
 }
 
 /// Reads the body of a function.
@@ -142,13 +166,19 @@ pub fn needs_session(catalog: &CatalogSnapshot, value: &Expr) -> bool {
 
 /// Whether the words of a body show that it runs no statement, nor does any function of a name that it calls.
 pub(super) fn only_computes(catalog: &CatalogSnapshot, function: &FunctionDescriptor) -> bool {
-    has_only(Queries::Expressions, catalog, function)
+    has_only(Queries::Expressions, catalog, function, &|_| true)
 }
 
 /// Whether a stored expression may call a function. An immutable one may have queries that read no table.
 pub(super) fn runs_without_session(catalog: &CatalogSnapshot, function: &FunctionDescriptor) -> bool {
-    only_computes(catalog, function)
-        || (function.volatility == 'i' && has_only(Queries::Tableless, catalog, function))
+    // A role must not disable another's table by creating a namesake of what the body calls. If a search path does lead to
+    // that namesake, the call fails when it runs.
+    let may_be_meant = &|other: &FunctionDescriptor| {
+        [function.schema, Oid::PUBLIC].contains(&other.schema)
+            || has_privileges_of(catalog, other.owner, function.owner)
+    };
+    has_only(Queries::Expressions, catalog, function, may_be_meant)
+        || (function.volatility == 'i' && has_only(Queries::Tableless, catalog, function, may_be_meant))
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -157,7 +187,13 @@ enum Queries {
     Tableless,
 }
 
-fn has_only(queries: Queries, catalog: &CatalogSnapshot, function: &FunctionDescriptor) -> bool {
+/// `may_be_meant` selects among the functions that have a name which a body calls.
+fn has_only(
+    queries: Queries,
+    catalog: &CatalogSnapshot,
+    function: &FunctionDescriptor,
+    may_be_meant: &dyn Fn(&FunctionDescriptor) -> bool,
+) -> bool {
     let (mut seen, mut next) = (vec![function], 0);
     while let Some(function) = seen.get(next) {
         let Some(called) = names_called(function, queries) else { return false };
@@ -168,8 +204,10 @@ fn has_only(queries: Queries, catalog: &CatalogSnapshot, function: &FunctionDesc
             {
                 return false;
             }
-            for other in
-                catalog.functions_of_name(&name).into_iter().filter(|other| other.constructor_of.is_none())
+            for other in catalog
+                .functions_of_name(&name)
+                .into_iter()
+                .filter(|other| other.constructor_of.is_none() && may_be_meant(other))
             {
                 if seen.iter().all(|known| known.oid != other.oid) {
                     seen.push(other);

@@ -1,13 +1,13 @@
 //! Calls: functions, aggregates, window functions, and the forms that look like functions.
 
-use super::Binder;
 use super::aggregate::{AggregateShape, Callee};
 use super::cast_call::ASSIGNMENT;
 use super::coerce::place;
-use super::resolve::{Candidate, Found, Routine};
+use super::resolve::{Candidate, Found, Positional, Routine, positions};
 use super::row::row_fields;
 use super::scope::Clause;
 use super::stored::Naming;
+use super::{Binder, ParamTypes};
 use crate::catalog::{BuiltinClass, FunctionDescriptor};
 use crate::ir::{CastKind, Expr, ExprKind, Offset, SPREAD};
 use crate::privilege::builtin::require_builtin;
@@ -52,7 +52,8 @@ impl Binder<'_> {
             [] => return Err(SqlError::internal("a function name is empty")),
         };
         if let FunctionArguments::Subquery(query) = &call.args {
-            return self.array_subquery(query, at);
+            let array = self.array_subquery(query, at)?;
+            return Ok(self.with_domain_elements(array));
         }
         if let Some(form) = mark_of(name).filter(|form| form.starts_with("xml")) {
             return self.xml_call(form, call, at);
@@ -76,7 +77,19 @@ impl Binder<'_> {
         let outer = std::mem::replace(&mut self.needs_domains, needs_domains);
         let args = self.arguments(call);
         self.needs_domains = outer;
-        let args = args?;
+        let bound = self.call_with(schema, name, args?, call, at)?;
+        Ok(self.with_domain_elements(bound))
+    }
+
+    /// The call of the function that is recorded for a name, or that the name resolves to.
+    fn call_with(
+        &mut self,
+        schema: Option<&str>,
+        name: &ast::Ident,
+        args: Arguments,
+        call: &Function,
+        at: Offset,
+    ) -> Result<Expr> {
         if let Some(function) = self.stored_function(at).or_else(|| self.function_by_oid(&name.value)) {
             if args.names.iter().all(Option::is_none)
                 && let Some(found) = self.as_called(function, args.values.len(), args.variadic)
@@ -208,16 +221,17 @@ impl Binder<'_> {
     /// Calls a function of `pg_catalog` by name.
     pub(super) fn call_named(&mut self, name: &str, args: Vec<Expr>, at: Offset) -> Result<Expr> {
         let types: Vec<Oid> = args.iter().map(|a| a.ty.oid).collect();
-        match self.find_function(name, &types, false) {
+        match self.find_function(name, &types) {
             Found::Function(found) => self.plain_call(found, args, at),
             Found::None => Err(self.no_function(name, &args, at)),
-            Found::Ambiguous => Err(self.not_unique(name, &args, at)),
+            Found::Ambiguous => Err(not_unique(&self.signature(name, &args), at)),
         }
     }
 
-    /// The schemas in which a call looks for its function; `None`: `pg_catalog` and the search path.
+    /// The schemas in which a call looks for its function; `None`: those of an unqualified name.
     fn schemas_of_call(&self, schema: Option<&str>, name: &str) -> Result<Option<Vec<Oid>>> {
-        let Some(schema) = schema.filter(|s| !matches!(*s, "pg_catalog" | "information_schema")) else {
+        // A stored text may have `pg_catalog` before the function of an extension.
+        let Some(schema) = schema.filter(|schema| self.is_new() || !is_system(schema)) else {
             return Ok(None);
         };
         let schemas = self.qualified_schemas(schema);
@@ -225,7 +239,9 @@ impl Binder<'_> {
             let message = format!("schema \"{schema}\" does not exist");
             return Err(SqlError::new(SqlState::INVALID_SCHEMA_NAME, message));
         }
-        self.require_usage(schema)?;
+        if !is_system(schema) {
+            self.require_usage(schema)?;
+        }
         Ok(Some(schemas))
     }
 
@@ -238,39 +254,38 @@ impl Binder<'_> {
         at: Offset,
     ) -> Result<Expr> {
         let schemas = self.schemas_of_call(schema, name).map_err(|e| place(e, at))?;
-        let qualified = schema.filter(|_| schemas.is_some()).map(|schema| format!("{schema}.{name}"));
-        let (schemas, shown) = (schemas.as_deref(), qualified.as_deref().unwrap_or(name));
+        let qualified = schema.map(|schema| format!("{schema}.{name}"));
+        let (schemas, written) = (schemas.as_deref(), qualified.as_deref().unwrap_or(name));
         if args.names.iter().any(Option::is_some) {
-            return self.named_call(schemas.unwrap_or(self.search_path), name, shown, args, at);
+            return self.named_call(schemas, name, written, args, at);
         }
         // Ordered-set aggregates take their sort columns as further arguments.
-        for key in call.within_group.iter().filter(|_| schemas.is_none()) {
+        for key in call.within_group.iter().filter(|_| schema.is_none_or(is_system)) {
             let value = self.expr_in(Clause::Aggregate, &key.expr)?;
             args.values.push(value);
         }
         let types: Vec<Oid> = args.values.iter().map(|a| a.ty.oid).collect();
-        let found = match schemas {
-            Some(schemas) => self.best(&types, self.routines_in(schemas, name, types.len(), args.variadic)),
-            None => match self.find_routine(name, &types, args.variadic) {
-                Found::Function(Candidate { row: Routine::User(_), .. })
-                    if schema.is_some()
-                        && let newer @ Found::Function(_) = self.find_newer(name, &types, args.variadic) =>
-                {
-                    newer
-                }
-                found => found,
+        let mut found = self.find_called(
+            schemas,
+            name,
+            Positional {
+                types: &types,
+                domains: &|| self.domains_of(&args.values),
+                variadic_array: args.variadic,
             },
-        };
-        // `pg_catalog.f(x)` never means a user's type.
-        let type_schemas = schema.map(|_| schemas.unwrap_or_default());
+        );
         if let [value] = &args.values[..]
-            && let Some(other) = self.call_without_function(type_schemas, (name, shown), &found, value)?
+            && let Some(other) = self.call_without_function((schema, schemas), name, &found, value)?
         {
-            reject_misuse(shown, &args.order_by, args.distinct, args.star, call, at)?;
+            reject_misuse(written, &args.order_by, args.distinct, args.star, call, at)?;
             return Ok(other);
         }
-        let found = self.overload_by_domain(found, &args.values);
-        self.found_call(shown, found, args, call, at)
+        if matches!(found, Found::None) {
+            let domains = &|| self.domains_of(&args.values);
+            let call = Positional { types: &types, domains, variadic_array: args.variadic };
+            found = self.best_routine(self.unbound_routines(schemas, name), call);
+        }
+        self.found_call(written, found, args, call, at)
     }
 
     /// Binds the call of a resolved name, which may be schema-qualified.
@@ -303,12 +318,12 @@ impl Binder<'_> {
                 reject_misuse(name, &args.order_by, args.distinct, args.star, call, at)?;
                 return self.found_user_call(function, (&types, variadic), values, at);
             }
-            Found::Ambiguous => return Err(self.not_unique(name, &values, at)),
+            Found::Ambiguous => return Err(not_unique(&self.signature(name, &values), at)),
             Found::None => return Err(self.no_function(name, &values, at)),
         };
         match found.row.kind {
             ProcKind::Aggregate => {
-                if args.star && name != "count" {
+                if args.star && found.row.name != "count" {
                     return Err(self.no_function(name, &values, at));
                 }
                 let order = if within.is_empty() { &args.order_by } else { within };
@@ -349,7 +364,10 @@ impl Binder<'_> {
     pub(super) fn attribute_call(&mut self, name: &ast::Ident, row: &Expr) -> Option<Result<Expr>> {
         let at = offset_of(name.span);
         let function = self.stored_function(at).or_else(|| {
-            match self.find_routine(&name.value, &[row.ty.oid], false) {
+            let types = [row.ty.oid];
+            let call = Positional { types: &types, domains: &|| types.to_vec(), variadic_array: false };
+            let routines = [self.routines_named(None, &name.value), self.unbound_routines(None, &name.value)];
+            match self.best_routine(routines.concat(), call) {
                 Found::Function(Candidate { row: Routine::User(function), variadic: 0, .. })
                     if function.kind() == 'f' =>
                 {
@@ -365,43 +383,27 @@ impl Binder<'_> {
         Some(self.user_call(function, [Some(row.clone())], at))
     }
 
-    /// A call with `name => value` arguments, of a function of PostgreSQL's own or in one of the schemas.
+    /// A call with `name => value` arguments.
     fn named_call(
         &mut self,
-        schemas: &[Oid],
+        schemas: Option<&[Oid]>,
         name: &str,
         shown: &str,
         args: Arguments,
         at: Offset,
     ) -> Result<Expr> {
-        let positional = args.names.iter().take_while(|n| n.is_none()).count();
-        let fits = |row: &&&'static ProcRow| {
-            args.names[positional..].iter().all(|n| {
-                n.as_ref().is_some_and(|n| row.arg_names.iter().take(row.args.len()).any(|a| a == n))
-            }) && args.names.len() <= row.args.len()
-        };
-        // A schema-qualified name is not a built-in, but may belong to an extension. Both take precedence over user-defined
-        // functions.
-        let brought = Registry::get().extension_procs_named(name).iter();
-        let brought = brought.filter(|row| {
-            self.catalog.schema_by_extension(row.oid).is_some_and(|schema| schemas.contains(&schema))
-        });
-        let own = Registry::get().procs_named(shown).iter().chain(brought).find(fits);
-        let user = self.named_user_call(schemas, name, &args.values, &args.names);
-        let newer =
-            self.newer_function_taking(shown, &args).filter(|row| user.is_none() || self.competes(row));
-        let Some(row) = own.copied().or(newer) else {
-            let (function, given) = user.ok_or_else(|| {
-                self.no_function_called(shown, &self.called(shown, &args), &args.values, at)
-            })?;
-            return self.user_call_as_written(function, given, &args.names, at);
+        let called = self.called(shown, &args);
+        let row = match self.find_by_names(schemas, name, &args) {
+            Found::Function(Candidate { row: Routine::Own(row), .. }) => row,
+            Found::Function(Candidate { row: Routine::User(function), .. }) => {
+                let given = self.given(function, &args.values, &args.names).unwrap_or_default();
+                return self.user_call_as_written(function, given, &args.names, at);
+            }
+            Found::None => return Err(self.no_function_called(shown, &called, &args.values, at)),
+            Found::Ambiguous => return Err(not_unique(&called, at)),
         };
         let mut slots: Vec<Option<Expr>> = vec![None; row.args.len()];
-        for (i, (value, name)) in args.values.into_iter().zip(&args.names).enumerate() {
-            let slot = match name {
-                None => i,
-                Some(name) => row.arg_names.iter().position(|a| a == name).unwrap_or(i),
-            };
+        for (value, slot) in args.values.into_iter().zip(positions(row, &args.names).unwrap_or_default()) {
             slots[slot] = Some(value);
         }
         let values = self.fill_defaults(row, slots, at)?;
@@ -450,12 +452,16 @@ impl Binder<'_> {
             None => ast::Expr::Tuple(Vec::new()),
         };
         let defaults = row_fields(&defaults).unwrap_or(&[]);
+        // The defaults name only built-in types, which nothing may hide.
+        let mut params = ParamTypes::default();
+        let mut own = Binder::new(self.catalog, &[], self.session, &mut params, "");
+        own.push_level();
         let mut values = Vec::with_capacity(slots.len());
         for (i, slot) in slots.into_iter().enumerate() {
             values.push(match slot {
                 Some(value) => value,
                 None => match i.checked_sub(first).and_then(|d| defaults.get(d)) {
-                    Some(tree) => self.expr(tree)?.with_at(at),
+                    Some(tree) => own.expr(tree)?.with_at(at),
                     None => return Err(self.no_function(row.name, &values, at)),
                 },
             });
@@ -470,7 +476,9 @@ impl Binder<'_> {
         at: Offset,
     ) -> Result<Expr> {
         let row = found.row;
-        self.require_builtin(row.oid)?;
+        if matches!(self.names, Naming::Current | Naming::StoredExpr(_)) {
+            self.require_builtin(row.oid)?;
+        }
         self.note_version(row.since);
         let mut declared = found.args.clone();
         if found.defaulted > 0 {
@@ -501,6 +509,13 @@ impl Binder<'_> {
         let args = args.collect();
         let mut args = self.gather_variadic(args, found.variadic)?;
         let mut function = self.cased(row, &mut args)?;
+        if function != row.oid
+            && matches!(self.names, Naming::Stored(_))
+            && !self.is_unread
+            && !self.as_written
+        {
+            self.require_builtin(row.oid)?;
+        }
         if function == OBJ_DESCRIPTION
             && matches!(&args[1].kind, ExprKind::Const(Datum::Text(class)) if *class == "pg_largeobject")
         {
@@ -525,10 +540,9 @@ impl Binder<'_> {
     }
 
     /// 42501 for a built-in function that the database has revoked from the role. `privilege::need` does not see the calls
-    /// in a table's stored expressions, nor those that a collation replaces. A view's calls are checked when it is read.
+    /// in a table's stored expressions, nor those that a collation replaces. It checks a view's other calls.
     fn require_builtin(&self, function: Oid) -> Result<()> {
-        let is_run =
-            matches!(self.names, Naming::Current | Naming::StoredExpr(_)) && self.session.role != Oid::NONE;
+        let is_run = self.session.role != Oid::NONE;
         match self.catalog.changed_builtin(BuiltinClass::Function, function).filter(|_| is_run) {
             Some(changed) => require_builtin(self.catalog, self.session.role, changed, Privileges::EXECUTE),
             None => Ok(()),
@@ -578,16 +592,17 @@ impl Binder<'_> {
             at,
         )
     }
+}
 
-    fn not_unique(&self, name: &str, args: &[Expr], at: Offset) -> SqlError {
-        let message = format!("function {} is not unique", self.signature(name, args));
-        place(
-            SqlError::new(SqlState::AMBIGUOUS_FUNCTION, message).with_hint(
-                "Could not choose a best candidate function. You might need to add explicit type casts.",
-            ),
-            at,
-        )
-    }
+fn not_unique(call: &str, at: Offset) -> SqlError {
+    let error = SqlError::new(SqlState::AMBIGUOUS_FUNCTION, format!("function {call} is not unique"));
+    let hint = "Could not choose a best candidate function. You might need to add explicit type casts.";
+    place(error.with_hint(hint), at)
+}
+
+/// Whether a schema is one of those that have PostgreSQL's own functions and types.
+pub(super) fn is_system(schema: &str) -> bool {
+    matches!(schema, "pg_catalog" | "information_schema")
 }
 
 /// `pg_typeof` of a value of a domain. The value is still computed: it may fail, or return a set.

@@ -2,9 +2,9 @@
 //! assignment cast in the statements that the server writes itself.
 
 use super::Binder;
+use super::call::is_system;
 use super::resolve::{Found, Routine};
 use super::scope::Clause;
-use super::stored::Naming;
 use crate::ir::{CastKind, Expr, ExprKind};
 use crate::registry::{CastContext, Registry};
 use crate::types::Datum;
@@ -54,15 +54,18 @@ impl Binder<'_> {
         self.assign(value.clone(), to, None)
     }
 
-    /// Binds `field(row)` if no function fits, and `type(value)` if none fits exactly. `schemas` are those that qualify the name,
-    /// and `key` is the name with its qualifier.
+    /// Binds `field(row)` if no function fits, and `type(value)` if none fits exactly. `qualifier` has the name of the
+    /// call's schema, and the schemas that it means.
     pub(super) fn call_without_function(
         &mut self,
-        schemas: Option<&[Oid]>,
-        (name, key): (&str, &str),
+        qualifier: (Option<&str>, Option<&[Oid]>),
+        name: &str,
         found: &Found<Routine<'_>>,
         value: &Expr,
     ) -> Result<Option<Expr>> {
+        let qualified =
+            qualifier.0.filter(|schema| !is_system(schema)).map(|schema| format!("{schema}.{name}"));
+        let key = qualified.as_deref().unwrap_or(name);
         let (from, has_function) = (value.ty.oid, !matches!(found, Found::None));
         if matches!(found, Found::Function(function) if function.args == [from]) {
             return Ok(None);
@@ -73,9 +76,7 @@ impl Binder<'_> {
         {
             return Ok(Some(field.with_at(value.at)));
         }
-        let builtin = Registry::get().type_by_name(key).map(|row| row.oid);
-        let ty =
-            builtin.or_else(|| self.stored_type(key)).or_else(|| self.unbound_type(schemas, name, found));
+        let ty = self.called_type(qualifier, (name, key), matches!(found, Found::Function(_)));
         let Some(ty) = ty.filter(|ty| self.category(*ty).0 != 'C') else { return Ok(None) };
         let is_cast = if from == Oid::UNKNOWN {
             matches!(value.kind, ExprKind::Const(_)) || !has_function
@@ -88,20 +89,32 @@ impl Binder<'_> {
         if !is_cast {
             return Ok(None);
         }
-        if builtin.is_none() {
+        if Registry::get().type_by_name(key).is_none_or(|row| row.oid != ty) {
             self.note_type(key, ty);
         }
         self.cast(value.clone(), self.ty(ty)).map(Some)
     }
 
-    /// Looks up a type by name. A later type must not capture a call in a stored definition, nor a temporary type any call.
-    fn unbound_type(&self, schemas: Option<&[Oid]>, name: &str, found: &Found<Routine<'_>>) -> Option<Oid> {
-        if self.is_stored()
-            && !matches!(self.names, Naming::Traced(..))
-            && matches!(found, Found::Function(_))
-        {
-            return None;
+    /// The type that the name of a call means. A later type must not capture a call in a stored definition, nor a temporary
+    /// type any call.
+    fn called_type(
+        &self,
+        (schema, schemas): (Option<&str>, Option<&[Oid]>),
+        (name, key): (&str, &str),
+        has_function: bool,
+    ) -> Option<Oid> {
+        let builtin = Registry::get().type_by_name(key).map(|row| row.oid);
+        let find = |schema: Oid| self.catalog.type_named(schema, name);
+        match (schema, builtin) {
+            (Some(schema), _) if is_system(schema) => builtin,
+            _ if let Some(bound) = self.stored_type(key) => Some(bound),
+            (None, Some(_)) => {
+                self.hiding(|it| find(it).filter(|_| !self.catalog.is_temporary(it))).or(builtin)
+            }
+            _ if has_function && !self.is_new() => None,
+            (Some(_), _) => schemas.unwrap_or_default().iter().copied().find_map(find),
+            (None, None) if self.is_new() => self.search_path.iter().copied().find_map(find),
+            (None, None) => self.unbound(find),
         }
-        schemas.unwrap_or(self.search_path).iter().find_map(|schema| self.catalog.type_named(*schema, name))
     }
 }

@@ -157,21 +157,26 @@ impl Binder<'_> {
         let parts: Vec<&str> =
             name.0.iter().filter_map(|part| part.as_ident()).map(|i| i.value.as_str()).collect();
         if let [schema, _] = parts[..]
-            && !self.is_stored()
+            && self.is_new()
         {
             self.require_usage(schema)?;
         }
         let noted = format!("COLLATE {name}");
         let found = self.stored_type(&noted).or_else(|| match parts[..] {
-            [name] => self.catalog.collation_along(self.search_path, name),
+            [name] if self.is_new() => self.catalog.collation_along(self.search_path, name),
+            [name] => self.catalog.collation_along(
+                &Vec::from_iter([Oid::PG_CATALOG].into_iter().chain(self.home_path())),
+                name,
+            ),
             ["pg_catalog", name] => self.catalog.collation_in(Oid::PG_CATALOG, name),
             [schema, name] => self.catalog.collation_in(self.schema_named(schema)?, name),
             _ => None,
         });
         // A definition may have been written under another search path, or before its schema was renamed.
-        let found = found.or_else(|| self.catalog.only_collation(parts.last().filter(|_| self.is_stored())?));
+        let found = found.or_else(|| self.catalog.only_collation(parts.last().filter(|_| !self.is_new())?));
         let found = found.ok_or_else(|| no_collation(&parts.join(".")))?;
-        if found >= Oid::FIRST_USER {
+        // A user's collation would hide a built-in one that came after PostgreSQL 15.
+        if found >= Oid::FIRST_USER || found.is_newer_collation() {
             self.note_type(&noted, found);
         }
         Ok(found)

@@ -269,7 +269,7 @@ impl Binder<'_> {
         }
         let Compared { function, operator, args } = self.compared(row, args)?;
         let kind = ExprKind::Call { function, operator, args };
-        Ok(Expr::new(kind, self.ty(result)).with_at(start))
+        Ok(self.with_domain_elements(Expr::new(kind, self.ty(result)).with_at(start)))
     }
 
     fn unary(&mut self, op: UnaryOperator, inner: &ast::Expr) -> Result<Expr> {

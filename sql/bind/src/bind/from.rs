@@ -95,6 +95,13 @@ impl Binder<'_> {
         self.function_range(&function, &args, Some(alias.unwrap_or(&own)), false)
     }
 
+    /// Whether an unqualified name means a user's relation, and not the system catalog or the `view` that serves it.
+    fn hides_catalog(&self, name: &str, view: Option<&Descriptor>) -> bool {
+        let bound = self.stored_relation_oid(name).filter(|oid| self.catalog.get(*oid).is_some());
+        let found = bound.or_else(|| self.hiding(|schema| Some(self.catalog.relation(schema, name)?.oid())));
+        found.is_some() && found != view.map(Descriptor::oid)
+    }
+
     /// A named relation: a CTE, a table, a view, a virtual table.
     pub(super) fn from_relation(
         &mut self,
@@ -115,6 +122,8 @@ impl Binder<'_> {
         }
         let table = virtual_named_in(self.catalog_version(), parts);
         let view = table.and_then(|table| sagas::view(self.catalog, table.name));
+        let is_hidden = table.is_some() && parts.len() == 1 && self.hides_catalog(name, view.as_deref());
+        let (table, view) = if is_hidden { (None, None) } else { (table, view) };
         if let Some(table) = table.filter(|_| view.is_none()) {
             let columns = self.catalog_columns(table);
             let kind = history_call(table).unwrap_or(FromKind::Virtual(table.oid));

@@ -7,6 +7,7 @@ mod set_function;
 
 pub use set_function::inline_set_functions;
 
+use super::body::as_read;
 use super::coerce::place;
 use super::row::null_value_test;
 use super::scope::Clause;
@@ -150,10 +151,6 @@ impl Binder<'_> {
         args: &[Expr],
         at: Offset,
     ) -> Result<Option<Query>> {
-        let Some(text) = query_of(function)? else { return Ok(None) };
-        let statements = syntax::parse(&text)?;
-        let [statement] = &statements[..] else { return Ok(None) };
-        let Body::Bindable(tree) = &statement.body else { return Ok(None) };
         // An unquoted body was bound before it had a caller.
         let mut params = ParamTypes::of_function(self.catalog, function);
         if function.unquoted.is_none() {
@@ -171,6 +168,10 @@ impl Binder<'_> {
             Some(own) => (&*own.search_path, own),
             None => (self.search_path, self.session),
         };
+        let Some(text) = query_of(&*as_read(function, session)?)? else { return Ok(None) };
+        let statements = syntax::parse(&text)?;
+        let [statement] = &statements[..] else { return Ok(None) };
+        let Body::Bindable(tree) = &statement.body else { return Ok(None) };
         let mut inner = Binder::new(self.catalog, path, session, &mut params, &text);
         inner.names = function.stored_queries().first().map_or(Naming::Current, Naming::Stored);
         inner.budget = self.budget.for_text(&text);

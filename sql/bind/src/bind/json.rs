@@ -10,8 +10,6 @@ mod table;
 
 use super::Binder;
 use super::coerce::place;
-use super::mention::TextKind;
-use super::stored::Naming;
 use crate::ir::{Expr, ExprKind, Offset};
 use crate::syntax::json::{self as written, Form};
 use crate::syntax::lexer::{end_of, offset_of};
@@ -189,10 +187,8 @@ impl Binder<'_> {
     /// Whether a call without clauses means a user-defined function, or a field of a row. A stored definition has recorded its
     /// functions, so one that is created later does not capture a form.
     fn is_ordinary(&mut self, name: &str, args: &[FunctionArg], at: Offset) -> bool {
-        // The condition of a new trigger is traced to find its functions.
-        let is_new = !self.is_stored() || matches!(self.names, Naming::Traced(TextKind::Trigger(_), _));
         if self.stored_function(at).is_some()
-            || is_new && !self.user_functions(self.search_path, name, args.len(), false).is_empty()
+            || self.is_new() && !self.user_functions(self.search_path, name, args.len(), false).is_empty()
         {
             return true;
         }

@@ -3,14 +3,11 @@
 use super::Binder;
 use super::coerce::place;
 use super::names::Names;
-use super::scope::Clause;
 use super::stored::Naming;
-use crate::catalog::{literal_key, role_key, role_of_key};
-use crate::info::SessionInfo;
 use crate::ir::{CastKind, Expr, ExprKind, Offset, rewrite};
 use crate::types::format::OutputFormat;
 use crate::types::scalar::is_reg;
-use crate::types::{Datum, TypeLookup, TypeRef, compare};
+use crate::types::{Datum, TypeRef, compare};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::Value;
 
@@ -66,6 +63,10 @@ impl Binder<'_> {
             return Ok(Expr::constant(value, ty).with_at(at));
         };
         self.mention_literal(at, to);
+        if !matches!(self.names, Naming::Current) && self.holds_objects(to) {
+            let text = self.objects_text(ty, text).map_err(|e| place(e, at))?;
+            return self.read_later(Datum::text(text), ty, at);
+        }
         if self.is_user_defined(to) {
             if self.is_enum(to) || crate::registry::RangeRow::of_user(to).is_some() {
                 // Invalid input is rejected here, where its position is known.
@@ -78,8 +79,8 @@ impl Binder<'_> {
         match to {
             // Names of objects and times relative to now are read when the statement runs.
             _ if is_reg(to) => {
-                let oid = self.object_named(to, text).map_err(|e| place(e, at))?;
-                self.read_later(oid.map_or(value, |oid| Datum::text(oid.to_string())), ty, at)
+                let text = self.object_text(to, text).map_err(|e| place(e, at))?;
+                self.read_later(Datum::text(text), ty, at)
             }
             Oid::ACLITEM => self.read_later(value, ty, at),
             Oid::DATE | Oid::TIME | Oid::TIMETZ | Oid::TIMESTAMP | Oid::TIMESTAMPTZ if is_relative(text) => {
@@ -95,44 +96,6 @@ impl Binder<'_> {
                 Err(error) => Err(place(error, at)),
             },
         }
-    }
-
-    /// The object that a literal of a definition is bound to. The role that writes a qualified name needs USAGE on its
-    /// schema; the users of the definition do not. `None`: the name is resolved, or reported as missing, when the statement
-    /// runs.
-    fn object_named(&self, ty: Oid, name: &str) -> Result<Option<Oid>> {
-        let names = Names { catalog: self.catalog, session: self.session };
-        if !self.is_stored() {
-            names.require_schema_of(name)?;
-        }
-        if matches!(self.names, Naming::Current) {
-            // Left as a name, it would match an index over the built-in configuration.
-            return Ok((ty == Oid::REGCONFIG).then(|| names.shadowing_configuration(name)).flatten());
-        }
-        if name == "-" || name.bytes().all(|b| b.is_ascii_digit()) {
-            return Ok(None);
-        }
-        let key = literal_key(ty, name);
-        let mut roles = self.stored_objects().iter().filter_map(|(key, _)| role_of_key(key));
-        let role = roles.find(|(_, literal)| ty == Oid::REGROLE && *literal == name).map(|(role, _)| role);
-        if let Some(oid) = role.or_else(|| self.stored_type(&key)) {
-            return Ok(Some(oid));
-        }
-        let is_recording = matches!(self.names, Naming::Noted(_) | Naming::Traced(..));
-        if !is_recording && !self.as_written && names.qualifier(name).is_none() {
-            return Ok(None);
-        }
-        let unchecked = SessionInfo { role: Oid::NONE, ..self.session.clone() };
-        let found = Names { session: &unchecked, ..names }.reg_input(ty, name);
-        // A default may name a relation that its own statement has yet to create.
-        let found =
-            if self.is_stored() || self.clause == Clause::Default { found.ok().flatten() } else { found? };
-        match found {
-            Some(role) if ty == Oid::REGROLE => self.note_type(&role_key(role, name), Oid::NONE),
-            Some(oid) if oid >= Oid::FIRST_USER => self.note_type(&key, oid),
-            _ => {}
-        }
-        Ok(found)
     }
 
     /// A literal as an interval with a modifier: the fields say what a bare number in the text counts.
@@ -168,7 +131,7 @@ fn depends_on_settings(ty: TypeRef, text: &str) -> bool {
 }
 
 /// Returns the text of a literal that a function in a stored expression reads under the settings of each writer.
-pub(super) fn time_literal(e: &Expr) -> Option<&str> {
+pub fn time_literal(e: &Expr) -> Option<&str> {
     let ExprKind::Cast { kind: CastKind::InOut, arg, .. } = &e.kind else { return None };
     let (ExprKind::Const(Datum::Text(text)), Oid::UNKNOWN) = (&arg.kind, arg.ty.oid) else { return None };
     (e.ty.oid < Oid::FIRST_USER && !is_relative(text) && depends_on_settings(e.ty, text))

@@ -13,7 +13,7 @@ use crate::ir::{Offset, Query, Target};
 use crate::syntax::lexer::{end_of, offset_of};
 use crate::syntax::{self, Body};
 use crate::types::TypeRef;
-use crate::{Oid, Result, SqlState};
+use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, ObjectName};
 use std::cell::RefCell;
 use std::ops::Range;
@@ -55,6 +55,8 @@ pub struct Mentions {
     pub columns: Vec<ColumnUse>,
     /// Whether the text binds.
     pub is_whole: bool,
+    /// Why it does not.
+    pub error: Option<SqlError>,
 }
 
 /// What a stored text mentions, as it is understood when it is used.
@@ -68,7 +70,7 @@ pub fn stored_mentions(catalog: &CatalogSnapshot, text: &str, kind: TextKind<'_>
 }
 
 /// What a text itself mentions, without the views and functions that it uses. If the text does not bind, returns what was found
-/// before the error.
+/// before the error. `path` has the schemas for names without a binding.
 pub fn mentions(
     catalog: &CatalogSnapshot,
     session: &SessionInfo,
@@ -76,6 +78,28 @@ pub fn mentions(
     text: &str,
     kind: TextKind<'_>,
 ) -> Mentions {
+    traced(catalog, session, Some(path), text, kind)
+}
+
+/// The same for the text of a new definition, whose names follow the session's search path.
+pub fn new_mentions(
+    catalog: &CatalogSnapshot,
+    session: &SessionInfo,
+    text: &str,
+    kind: TextKind<'_>,
+) -> Mentions {
+    traced(catalog, session, None, text, kind)
+}
+
+/// `home_path` is `None` for a new text.
+fn traced(
+    catalog: &CatalogSnapshot,
+    session: &SessionInfo,
+    home_path: Option<&[Oid]>,
+    text: &str,
+    kind: TextKind<'_>,
+) -> Mentions {
+    let path = home_path.unwrap_or(&session.search_path);
     let trace = |bind: &dyn Fn(&mut Binder<'_>) -> Result<Query>| {
         let mut params = match kind {
             TextKind::Query(_, Some(function)) => ParamTypes::of_function(catalog, function),
@@ -91,14 +115,16 @@ pub fn mentions(
             _ => Bindings::of(text),
         };
         binder.names = Naming::Traced(kind, RefCell::new(Mentions { bindings, ..Mentions::default() }));
-        binder.is_unread = true;
+        (binder.is_unread, binder.traces_new_text) = (true, home_path.is_none());
         let bound = bind(&mut binder);
         let Naming::Traced(_, found) = binder.names else { return Ok(Mentions::default()) };
         let mut found = found.into_inner();
-        // The error is reported when the text is used.
-        if let Ok(query) = bound {
-            found.is_whole = true;
-            found.columns = columns_used(catalog, &query, &mut found.bindings.row_types);
+        match bound {
+            Ok(query) => {
+                found.is_whole = true;
+                found.columns = columns_used(catalog, &query, &mut found.bindings.row_types);
+            }
+            Err(error) => found.error = Some(error),
         }
         Ok(found)
     };
@@ -142,14 +168,17 @@ impl Binder<'_> {
                 self.add_own_table(table)?;
             }
             TextKind::Trigger(table) => {
+                self.home = Some(table.schema);
                 self.add_table(&shared(table), "old".to_owned(), false)?;
                 self.add_table(&shared(table), "new".to_owned(), false)?;
             }
             TextKind::Value(None, _) | TextKind::Query(..) => {}
         }
         let mut expr = self.expr_in(Clause::Where, tree)?;
-        if let TextKind::Value(_, Some(want)) = kind {
-            expr = self.assign(expr, want, None)?;
+        match kind {
+            TextKind::Value(_, Some(want)) => expr = self.assign(expr, want, None)?,
+            // The expression may be a predicate.
+            _ => self.note_cast(expr.ty.oid, Oid::BOOL),
         }
         Ok(Query { targets: vec![Target::of(expr)], ..self.pop_level() })
     }

@@ -10,7 +10,7 @@ mod text_search;
 
 use crate::catalog::builtin::definition::File;
 use crate::catalog::{CatalogSnapshot, Descriptor, virtual_table_by_oid, virtual_table_in};
-use crate::info::SessionInfo;
+use crate::info::{SessionInfo, with_pg_catalog};
 use crate::oid::derived;
 use crate::privilege::item::{item_text, read_item};
 use crate::privilege::object::require_schema;
@@ -275,23 +275,49 @@ impl Names<'_> {
         }
     }
 
+    /// Whether a schema that comes before `pg_catalog` has a type of that name.
+    fn hides_type(&self, name: &str) -> bool {
+        let schemas = self.session.before_pg_catalog(&self.session.search_path, self.catalog);
+        schemas.into_iter().any(|schema| self.catalog.type_named(schema, name).is_some())
+    }
+
+    /// The qualified name of a built-in type or its array, if another type hides it. None hides those that have keywords.
+    fn hidden_type_name(&self, ty: Oid) -> Option<String> {
+        let (registry, element) = (Registry::get(), Registry::get().array_element(ty));
+        let row = registry.type_by_oid(element.unwrap_or(ty)).filter(|row| self.hides_type(row.name))?;
+        let is_keyword = types::format_type_be(row.oid) != row.name
+            || matches!(row.oid, Oid::NUMERIC | Oid::INTERVAL | Oid::BIT | Oid::JSON);
+        (!is_keyword).then(|| format!("pg_catalog.{}{}", row.name, if element.is_some() { "[]" } else { "" }))
+    }
+
+    /// The schema that the name of a built-in or extension object needs, because the search path lacks it or has a
+    /// namesake before it.
+    fn needed_schema(&self, object: Oid, has_namesake: impl Fn(Oid) -> bool) -> Option<String> {
+        let schema = self.catalog.schema_by_extension(object).unwrap_or(Oid::PG_CATALOG);
+        let first = with_pg_catalog(&self.session.search_path).find(|it| *it == schema || has_namesake(*it));
+        (first != Some(schema)).then(|| self.schema(schema).map(quote_identifier).unwrap_or_default())
+    }
+
     /// An operator as expressions show it.
     pub fn operator_shown(&self, row: &OperatorRow) -> String {
-        match self.catalog.schema_by_extension(row.oid) {
-            Some(schema) if !self.path().contains(&schema) => {
-                let schema = self.schema(schema).map(quote_identifier).unwrap_or_default();
-                format!("OPERATOR({schema}.{})", row.name)
-            }
-            _ => row.name.to_owned(),
-        }
+        let has_namesake = |schema| {
+            let mut all = self.catalog.operators_named(row.name);
+            all.any(|it| (it.schema, it.left, it.right) == (schema, row.left, row.right))
+        };
+        let schema = self.needed_schema(row.oid, has_namesake);
+        schema.map_or_else(|| row.name.to_owned(), |schema| format!("OPERATOR({schema}.{})", row.name))
     }
 
     /// A function's name, qualified unless the search path finds it.
     pub fn function_shown(&self, row: &ProcRow) -> String {
-        match row.namespace {
-            Oid::PG_CATALOG | Oid::NONE => self.shown(row.oid, row.name),
-            _ => format!("information_schema.{}", quote_identifier(row.name)),
-        }
+        let name = quote_identifier(row.name);
+        let has_namesake =
+            |schema| self.catalog.functions_named(schema, row.name).any(|it| it.arg_types()[..] == *row.args);
+        let schema = match row.namespace {
+            Oid::PG_CATALOG | Oid::NONE => self.needed_schema(row.oid, has_namesake),
+            _ => Some("information_schema".to_owned()),
+        };
+        schema.map_or_else(|| name.clone(), |schema| format!("{schema}.{name}"))
     }
 }
 
@@ -319,7 +345,7 @@ impl TypeLookup for Names<'_> {
 
     fn type_name(&self, ty: Oid) -> Option<String> {
         if ty < Oid::FIRST_USER && self.catalog.schema_by_extension(ty).is_none() {
-            return None;
+            return self.hidden_type_name(ty);
         }
         if let Some(element) = self.array_element(ty) {
             return self.type_name(element).map(|name| name + "[]");

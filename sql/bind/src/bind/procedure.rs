@@ -4,7 +4,7 @@
 
 use super::call::Arguments;
 use super::coerce::place;
-use super::resolve::{Candidate, Found};
+use super::resolve::{Candidate, Found, unhidden};
 use super::{BindContext, Binder};
 use crate::catalog::{FunctionArg, FunctionDescriptor};
 use crate::ir::{Expr, Offset};
@@ -80,16 +80,20 @@ impl<'a> Binder<'a> {
         at: Offset,
     ) -> Result<(&'a FunctionDescriptor, Vec<Option<usize>>, Option<Spread>)> {
         let catalog = self.catalog;
-        let all = schemas.iter().flat_map(|schema| catalog.functions_named(*schema, name));
-        let procedures: Vec<&'a FunctionDescriptor> = all.filter(|f| f.is_procedure).collect();
+        let mut procedures: Vec<(usize, &'a FunctionDescriptor)> = vec![];
+        for (rank, schema) in schemas.iter().enumerate() {
+            procedures
+                .extend(catalog.functions_named(*schema, name).filter(|f| f.is_procedure).map(|f| (rank, f)));
+        }
         if args.names.iter().any(Option::is_some) {
-            let fitting = procedures.iter().filter_map(|procedure| {
+            let fitting = procedures.iter().filter_map(|(rank, procedure)| {
                 let (given, parameters) = (self.placed(procedure, args)?, procedure.parameters());
-                let declared = |value| Some(parameters[given.iter().position(|it| *it == Some(value))?].2);
+                let declared =
+                    |value| Some(parameters[given.iter().position(|it| *it == Some(value))?].2.oid);
                 let declared = (0..args.values.len()).map(declared).collect::<Option<_>>()?;
-                Some(((*procedure, given, None), declared))
+                Some((*rank, ((*procedure, given, None), declared)))
             });
-            return self.best_by_name(&args.values, fitting).ok_or_else(|| self.no_procedure(name, args, at));
+            return Ok(self.only_procedure(self.best_by_name(args, fitting.collect()), name, args, at)?.row);
         }
         let count = args.values.len();
         let candidate = |f: &&'a FunctionDescriptor| {
@@ -113,12 +117,23 @@ impl<'a> Binder<'a> {
             })
         };
         let types: Vec<Oid> = args.values.iter().map(|value| value.ty.oid).collect();
-        match self.best(&types, procedures.iter().filter_map(candidate).collect()) {
-            Found::Function(found) => {
-                let given = (0..found.row.parameters().len()).map(|at| (at < count).then_some(at));
-                let spread = (found.variadic > 0).then_some((found.args, found.variadic));
-                Ok((found.row, given.collect(), spread))
-            }
+        let fitting = procedures.iter().filter_map(|(rank, procedure)| Some((*rank, candidate(procedure)?)));
+        let visible = unhidden(fitting.collect(), |a, b| a.args == b.args);
+        let found = self.only_procedure(self.best(&types, visible), name, args, at)?;
+        let given = (0..found.row.parameters().len()).map(|at| (at < count).then_some(at));
+        let spread = (found.variadic > 0).then_some((found.args, found.variadic));
+        Ok((found.row, given.collect(), spread))
+    }
+
+    fn only_procedure<T: Clone>(
+        &self,
+        found: Found<T>,
+        name: &str,
+        args: &Arguments,
+        at: Offset,
+    ) -> Result<Candidate<T>> {
+        match found {
+            Found::Function(found) => Ok(found),
             Found::None => Err(self.no_procedure(name, args, at)),
             Found::Ambiguous => {
                 let message = format!("procedure {} is not unique", self.called(name, args));
@@ -161,7 +176,7 @@ impl<'a> Binder<'a> {
 
     fn no_procedure(&self, name: &str, args: &Arguments, at: Offset) -> SqlError {
         let types: Vec<Oid> = args.values.iter().map(|value| value.ty.oid).collect();
-        let error = match self.find_routine(name, &types, args.variadic) {
+        let error = match self.find_routine(None, name, &types, args.variadic) {
             Found::Function(_) => {
                 let message = format!("{} is not a procedure", self.called(name, args));
                 SqlError::new(SqlState::WRONG_OBJECT_TYPE, message)

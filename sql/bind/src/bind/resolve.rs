@@ -1,12 +1,16 @@
 //! Overload resolution: which function or operator a call means (PostgreSQL 15, sections 10.2 and
-//! 10.3), and what its polymorphic types stand for. `operator` adds the user-defined operators.
+//! 10.3), and what its polymorphic types stand for. `routine` lists the functions of a name by schema, `named` chooses for calls with
+//! named arguments, and `operator` adds the user-defined operators.
 
+mod named;
 mod operator;
+mod routine;
+
+pub(super) use named::positions;
+pub(super) use routine::{Positional, Routine, unhidden};
 
 use super::Binder;
 use super::coerce::{is_any_family, is_compatible_family, is_polymorphic, place};
-use super::versions::newer_functions;
-use crate::catalog::FunctionDescriptor;
 use crate::ir::{Expr, Offset};
 use crate::registry::{CastContext, OperatorKind, OperatorRow, ProcRow, RangeRow, Registry};
 use crate::types::TypeRef;
@@ -41,83 +45,7 @@ pub(super) enum Found<T: Clone> {
     Ambiguous,
 }
 
-/// A built-in, extension or user-defined function.
-#[derive(Clone, Copy)]
-pub(super) enum Routine<'a> {
-    Own(&'static ProcRow),
-    User(&'a FunctionDescriptor),
-}
-
-impl<'a> Binder<'a> {
-    /// Resolves a built-in or extension function by name and argument types.
-    pub(super) fn find_function(
-        &self,
-        name: &str,
-        types: &[Oid],
-        variadic_array: bool,
-    ) -> Found<&'static ProcRow> {
-        self.best(types, self.own_functions(name, types.len(), variadic_array).collect())
-    }
-
-    /// The same, among the functions of the search path too.
-    pub(super) fn find_routine(&self, name: &str, types: &[Oid], variadic_array: bool) -> Found<Routine<'a>> {
-        if self.is_stored()
-            && let Found::Function(found) = self.find_function(name, types, variadic_array)
-        {
-            return Found::Function(found.of(Routine::Own));
-        }
-        let own = self.own_functions(name, types.len(), variadic_array).map(|c| c.of(Routine::Own));
-        let users = self.user_functions(self.search_path, name, types.len(), variadic_array);
-        match self.best(types, own.chain(users.into_iter().map(|c| c.of(Routine::User))).collect()) {
-            Found::None => self.find_newer(name, types, variadic_array),
-            found => found,
-        }
-    }
-
-    /// The same, among the functions that came after PostgreSQL 15.
-    pub(super) fn find_newer(&self, name: &str, types: &[Oid], variadic_array: bool) -> Found<Routine<'a>> {
-        let newer = newer_functions(name, types.len(), variadic_array).into_iter();
-        self.best(types, newer.map(|c| c.of(Routine::Own)).collect())
-    }
-
-    /// PostgreSQL's own functions of a name that take `count` arguments, and those of extensions that are in the path.
-    fn own_functions(
-        &self,
-        name: &str,
-        count: usize,
-        variadic_array: bool,
-    ) -> impl Iterator<Item = Candidate<&'static ProcRow>> {
-        let brought =
-            Registry::get().extension_procs_named(name).iter().filter(move |row| self.finds(row.oid));
-        let newer = Registry::get().newer_procs_named(name).iter().filter(move |row| self.competes(row));
-        let all = Registry::get().procs_named(name).iter().chain(newer).chain(brought);
-        all.filter_map(move |row| fit_arguments(row, count, variadic_array))
-    }
-
-    /// The functions of a name in a schema that take `count` arguments.
-    pub(super) fn routines_in(
-        &self,
-        schema: &[Oid],
-        name: &str,
-        count: usize,
-        variadic_array: bool,
-    ) -> Vec<Candidate<Routine<'a>>> {
-        let is_there = |row: &&&ProcRow| {
-            self.catalog.schema_by_extension(row.oid).is_some_and(|found| schema.contains(&found))
-        };
-        let brought = Registry::get().extension_procs_named(name).iter().filter(is_there);
-        let brought = brought.filter_map(|row| fit_arguments(row, count, variadic_array));
-        let users = self.user_functions(schema, name, count, variadic_array).into_iter();
-        brought.map(|c| c.of(Routine::Own)).chain(users.map(|c| c.of(Routine::User))).collect()
-    }
-
-    /// Whether a name without a schema means an object of an extension. The text of a definition may be read under
-    /// another search path than it was written under.
-    fn finds(&self, object: Oid) -> bool {
-        let schema = self.catalog.schema_by_extension(object);
-        schema.is_some_and(|schema| self.is_stored() || self.search_path.contains(&schema))
-    }
-
+impl Binder<'_> {
     /// The operators of a name, which may be schema-qualified.
     fn operators(&self, name: &str) -> impl Iterator<Item = &'static OperatorRow> {
         let (schema, name) = match name.rsplit_once('.') {
@@ -287,12 +215,24 @@ impl<'a> Binder<'a> {
         if let Some(row) = known.or_else(|| self.operators(name).find(is_exact)) {
             return Ok(row);
         }
+        self.note_unseen_operators(name, &types);
         let row = self.choose_operator(name, &types, self.builtin_operators(name, types.len()), at)?;
         let mut resolved = self.resolved_operators.borrow_mut();
         if resolved.len() < MAX_RESOLVED_OPERATORS {
             resolved.push(ResolvedOperator { name: name.to_owned(), operands: types, row });
         }
         Ok(row)
+    }
+
+    fn note_unseen_operators(&self, name: &str, types: &[Oid]) {
+        for row in Registry::get().extension_operators_named(name).iter().filter(|_| self.records_new_text())
+        {
+            match (row.kind, types.len()) {
+                (OperatorKind::Infix, 2) => self.note_unseen(row.oid, types, &[row.left, row.right]),
+                (OperatorKind::Prefix, 1) => self.note_unseen(row.oid, types, &[row.right]),
+                _ => {}
+            }
+        }
     }
 
     fn builtin_operators(&self, name: &str, operands: usize) -> Vec<Candidate<&'static OperatorRow>> {

@@ -8,7 +8,6 @@ use super::Binder;
 use super::coerce::{place, vector_element};
 use super::collation::output_type;
 use super::row_key::record_of;
-use super::stored::Naming;
 use crate::ir::{CastKind, ColumnRef, CteBody, Expr, ExprKind, FromKind, Offset, Query, Subscript};
 use crate::registry::CastContext;
 use crate::syntax::lexer::offset_of;
@@ -28,10 +27,18 @@ impl Binder<'_> {
                 at,
             ));
         }
-        let bound: Vec<Expr> = items.iter().map(|i| self.expr(i)).collect::<Result<_>>()?;
-        // A value of a domain over an array is one element. Definitions keep the type that they were stored with.
-        let has_arrays = matches!(self.names, Naming::Current) && self.element_of(bound[0].ty.oid).is_some();
-        let domain = has_arrays.then(|| self.common_domain(&bound)).flatten();
+        let outer = std::mem::replace(&mut self.needs_domains, true);
+        let bound: Result<Vec<Expr>> = items.iter().map(|i| self.expr(i)).collect();
+        self.needs_domains = outer;
+        let bound = bound?;
+        // A value of a domain over an array is one element. The array type of a domain has no collation of its own.
+        let has_collation = |domain: &Oid| {
+            let own = self.base_type(TypeRef::of(*domain)).collation;
+            bound
+                .iter()
+                .all(|item| output_type(item).collation == own || self.element_of(item.ty.oid).is_some())
+        };
+        let domain = self.common_domain(&bound).filter(|it| has_collation(it) && self.has_domain_arrays());
         let (bound, ty) = self.unify(bound, "ARRAY")?;
         // A vector is one element, and no further dimension.
         let inner = self.element_of(ty.oid).filter(|_| vector_element(ty.oid).is_none() && domain.is_none());

@@ -527,7 +527,16 @@ impl Binder<'_> {
         if let Some(oid) = self.stored_relation_oid(&parts.join(".")) {
             return self.catalog.get(oid).cloned().ok_or_else(|| super::stored::gone(&parts.join(".")));
         }
+        // Of the stored expressions, only policies may read relations.
+        let is_bound = !self.is_new() && (self.stored_query().is_some() || !self.guarded.is_empty());
         match parts {
+            [name] if is_bound => {
+                let found = self.unbound(|schema| Some(self.catalog.relation(schema, name)?.oid()));
+                found
+                    .and_then(|oid| self.catalog.get(oid))
+                    .cloned()
+                    .ok_or_else(|| undefined((*name).to_owned()))
+            }
             [name] => self
                 .session
                 .searched(self.search_path, self.catalog)

@@ -8,11 +8,12 @@ use super::written::{Definition, Written};
 use super::{BindContext, Binder};
 use crate::catalog::stored_text::FUNCTION_OID_PREFIX;
 use crate::catalog::{
-    Descriptor, FunctionDescriptor, RULE_RELATION, RulePart, StoredQuery, StoredRelation, TableDescriptor,
-    UserCast, ViewDescriptor,
+    Bindings, Descriptor, FunctionDescriptor, RULE_RELATION, RulePart, StoredQuery, StoredRelation,
+    TableDescriptor, UserCast, ViewDescriptor,
 };
 use crate::ir::{FromColumn, FromEntry, FromKind, Modify, ModifyKind, Offset, Query};
 use crate::syntax::{self, Body, Statement};
+use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast;
 use std::cell::RefCell;
@@ -133,7 +134,7 @@ impl<'a> Binder<'a> {
             Binder::new(self.catalog, self.search_path, self.session, &mut *self.params, &stored.text);
         inner.names = Naming::Stored(stored);
         inner.budget = self.budget.for_text(&stored.text);
-        inner.role = self.role;
+        (inner.role, inner.home) = (self.role, self.home);
         inner.as_written = self.as_written;
         inner.is_unread = self.is_unread;
         inner.guarded.clone_from(&self.guarded);
@@ -182,10 +183,11 @@ impl<'a> Binder<'a> {
             return Err(SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, message));
         }
         let around = std::mem::replace(&mut self.role, view.acts_as(self.session.role));
+        let home = self.home.replace(view.schema);
         self.guarded.push(view.oid);
         let query = self.stored(&view.query);
         self.guarded.pop();
-        self.role = around;
+        (self.role, self.home) = (around, home);
         query
     }
 
@@ -267,16 +269,15 @@ impl<'a> Binder<'a> {
         self.catalog.function(*oid)
     }
 
-    /// The function that a definition names by its OID.
+    /// The function that a stored expression names by its OID.
     pub(super) fn function_by_oid(&self, name: &str) -> Option<&'a FunctionDescriptor> {
         let oid = name
             .strip_prefix(FUNCTION_OID_PREFIX)
-            .filter(|_| self.is_stored() || matches!(self.names, Naming::Noted(_)))?;
+            .filter(|_| self.is_stored() && self.stored_query().is_none())?;
         self.catalog.function(Oid(oid.parse().ok()?))
     }
 
-    /// Whether the text comes from the catalog. Its calls were resolved at creation: any remaining name is a built-in, which a
-    /// better-matching user-defined function must not capture.
+    /// Whether the text comes from the catalog. See `search` for what its names mean.
     pub(super) fn is_stored(&self) -> bool {
         matches!(self.names, Naming::Stored(_) | Naming::StoredExpr(_) | Naming::Shown | Naming::Traced(..))
     }
@@ -289,16 +290,24 @@ impl<'a> Binder<'a> {
         }
     }
 
-    /// The user-defined cast between two types. A view uses only the casts recorded at its creation.
+    /// The user-defined cast between two types. A definition uses only the casts recorded at its creation. An expression lists
+    /// those of user-defined types, which any role may own.
     pub(super) fn user_cast(&self, from: Oid, to: Oid) -> Option<&'a UserCast> {
+        let has_user_type = from.max(to) >= Oid::FIRST_USER;
+        if self.traces_new_text && has_user_type {
+            self.note_type(Bindings::CASTS_KEY, Oid::NONE);
+        }
         self.catalog.cast(from, to).filter(|cast| {
-            self.stored_query().is_none_or(|stored| stored.types.iter().any(|(_, noted)| *noted == cast.oid))
+            let has_list = self.stored_query().is_some()
+                || has_user_type && self.stored_type(Bindings::CASTS_KEY).is_some();
+            !has_list || self.stored_objects().iter().any(|(_, noted)| *noted == cast.oid)
         })
     }
 
     pub(super) fn note_cast(&self, from: Oid, to: Oid) {
-        let of_elements = || self.catalog.cast(self.element_of(from)?, self.element_of(to)?);
-        if matches!(self.names, Naming::Noted(_))
+        let base = |array| Some(self.base_type(TypeRef::of(self.element_of(array)?)).oid);
+        let of_elements = || self.catalog.cast(base(from)?, base(to)?);
+        if (matches!(self.names, Naming::Noted(_)) || self.traces_new_text && from.max(to) >= Oid::FIRST_USER)
             && let Some(cast) = self.catalog.cast(from, to).or_else(of_elements)
         {
             self.note_type(&format!("CAST {}", cast.oid), cast.oid);

@@ -99,11 +99,7 @@ impl<'a> Binder<'a> {
         types: &[Oid],
         variadic: bool,
     ) -> Option<Candidate<Routine<'a>>> {
-        let found = match schema {
-            None | Some(Oid::PG_CATALOG) => self.find_routine(name, types, variadic),
-            Some(schema) => self.best(types, self.routines_in(&[schema], name, types.len(), variadic)),
-        };
-        match found {
+        match self.find_routine(schema.as_ref().map(std::slice::from_ref), name, types, variadic) {
             Found::Function(found) if found.variadic + found.defaulted == 0 => Some(found),
             _ => None,
         }

@@ -1,6 +1,7 @@
 //! Type names as written, and types as messages name them.
 
 use super::Binder;
+use super::call::is_system;
 use super::coerce::vector_element;
 use super::names::Names;
 use crate::catalog::TypeDefinition;
@@ -17,6 +18,9 @@ use sqlparser::ast::{
 impl Binder<'_> {
     pub(super) fn type_name(&self, name: &DataType) -> Result<TypeRef> {
         let plain = |oid| Ok(self.ty(oid));
+        if let Some(oid) = plain_name(name).and_then(|name| self.user_type(name, true)) {
+            return plain(oid);
+        }
         let time = |oid, precision: &Option<u64>| {
             let typmod = precision.map_or(-1, |p| p.min(6) as i32);
             Ok(self.ty(oid).with_typmod(typmod))
@@ -152,9 +156,12 @@ impl Binder<'_> {
             Some(oid) => Ok(self.ty(oid)),
             None => match schema {
                 None => self.named(last, at),
-                Some(schema @ ("pg_catalog" | "information_schema")) => {
-                    self.named(last, at).or_else(|_| self.user_type_in(schema, last, at))
-                }
+                Some(schema) if is_system(schema) => match Registry::get().type_by_name(last) {
+                    Some(row) => Ok(self.ty(row.oid)),
+                    None if self.is_new() => self.user_type_in(schema, last, at),
+                    // A stored text may have `pg_catalog` before a type of any schema.
+                    None => self.user_type_in(schema, last, at).or_else(|_| self.named(last, at)),
+                },
                 Some(schema) => self.user_type_in(schema, last, at),
             },
         };
@@ -189,19 +196,23 @@ impl Binder<'_> {
         Ok(ty.with_typmod(typmod))
     }
 
-    /// A type by its catalog name: `pg_catalog` first, then the search path.
+    /// The type that an unqualified name means in place of a built-in one, or because there is none.
+    fn user_type(&self, name: &str, is_builtin: bool) -> Option<Oid> {
+        let find = |schema| self.catalog.type_named(schema, name);
+        let found = self.stored_type(name).or_else(|| match is_builtin {
+            true => self.hiding(find),
+            false if self.is_new() => {
+                self.session.searched(self.search_path, self.catalog).into_iter().find_map(find)
+            }
+            false => self.stored_extension_type(name).or_else(|| self.unbound(find)),
+        });
+        found.inspect(|oid| self.note_type(name, *oid))
+    }
+
+    /// A type by its unqualified catalog name.
     fn named(&self, name: &str, at: Option<usize>) -> Result<TypeRef> {
-        if let Some(row) = Registry::get().type_by_name(name) {
-            return Ok(self.ty(row.oid));
-        }
-        if let Some(oid) = self.stored_type(name) {
-            return Ok(self.ty(oid));
-        }
-        let schemas = self.session.searched(self.search_path, self.catalog);
-        let found = schemas.into_iter().find_map(|schema| self.catalog.type_named(schema, name));
-        let found = found.or_else(|| self.stored_extension_type(name));
-        if let Some(oid) = found {
-            self.note_type(name, oid);
+        let builtin = Registry::get().type_by_name(name).map(|row| row.oid);
+        if let Some(oid) = self.user_type(name, builtin.is_some()).or(builtin) {
             return Ok(self.ty(oid));
         }
         let error = SqlError::new(SqlState::UNDEFINED_OBJECT, format!("type \"{name}\" does not exist"));
@@ -213,9 +224,8 @@ impl Binder<'_> {
 
     /// A type of an extension that the text of a definition names, under whichever search path it was written.
     fn stored_extension_type(&self, name: &str) -> Option<Oid> {
-        let mut extensions = self.catalog.extensions().filter(|_| self.is_stored());
-        let found = extensions.find_map(|extension| self.catalog.user_type(extension.schema, name));
-        found.filter(|oid| self.catalog.schema_by_extension(*oid).is_some())
+        let mut found = self.catalog.extensions().filter_map(|it| self.catalog.user_type(it.schema, name));
+        found.find(|oid| self.catalog.schema_by_extension(*oid).is_some())
     }
 
     fn user_type_in(&self, schema: &str, name: &str, at: Option<usize>) -> Result<TypeRef> {
@@ -326,6 +336,25 @@ impl Binder<'_> {
         };
         name.to_owned()
     }
+}
+
+/// The name of a type that the parser knows, but that is no keyword of PostgreSQL's grammar: another type can hide it.
+fn plain_name(ty: &DataType) -> Option<&'static str> {
+    Some(match ty {
+        DataType::Bool => "bool",
+        DataType::Int2(None) => "int2",
+        DataType::Int4(None) => "int4",
+        DataType::Int8(None) => "int8",
+        DataType::Float4 => "float4",
+        DataType::Float8 => "float8",
+        DataType::Text => "text",
+        DataType::Uuid => "uuid",
+        DataType::Bytea => "bytea",
+        DataType::JSONB => "jsonb",
+        DataType::Regclass => "regclass",
+        DataType::Date => "date",
+        _ => return None,
+    })
 }
 
 /// The grammar's own spellings that are not catalog names.

@@ -2,7 +2,7 @@
 
 use super::body::{needs_session, runs_without_session};
 use super::coerce::{is_polymorphic, place};
-use super::resolve::{Candidate, Found};
+use super::resolve::Candidate;
 use super::scope::Clause;
 use super::stored::Naming;
 use super::walk::has_subquery;
@@ -98,53 +98,6 @@ impl<'a> Binder<'a> {
         };
         values.extend(elements);
         self.gather_variadic(values, variadic)
-    }
-
-    /// A call with `name => value` arguments: the function that has them, and each of its arguments' value.
-    pub(super) fn named_user_call(
-        &self,
-        schemas: &[Oid],
-        name: &str,
-        values: &[Expr],
-        names: &[Option<String>],
-    ) -> Option<(&'a FunctionDescriptor, Vec<Option<Expr>>)> {
-        let catalog = self.catalog;
-        let all = schemas.iter().flat_map(|schema| catalog.functions_named(*schema, name));
-        let fitting = all.filter(|f| !f.is_procedure).filter_map(|function| {
-            let given = self.given(function, values, names)?;
-            let declared = |(at, name): (usize, &Option<String>)| match name {
-                Some(name) => function.args.iter().find(|arg| arg.name == *name).map(|arg| arg.ty),
-                None => function.args.get(at).map(|arg| arg.ty),
-            };
-            Some(((function, given), names.iter().enumerate().map(declared).collect::<Option<_>>()?))
-        });
-        self.best_by_name(values, fitting)
-    }
-
-    /// Chooses among the routines that take a call with named arguments. Each comes with the types that it declares for the values.
-    /// Of those that PostgreSQL finds ambiguous the first wins: 0.2.0 accepts such calls.
-    pub(super) fn best_by_name<T: Clone>(
-        &self,
-        values: &[Expr],
-        fitting: impl Iterator<Item = (T, Vec<TypeRef>)>,
-    ) -> Option<T> {
-        let fitting = Vec::from_iter(fitting);
-        let have = || values.iter().map(|value| self.domain_of(value).unwrap_or(value.ty.oid));
-        if let Some((exact, _)) =
-            fitting.iter().find(|(_, declared)| declared.iter().map(|ty| ty.oid).eq(have()))
-        {
-            return Some(exact.clone());
-        }
-        let candidate = |(row, declared): (T, Vec<TypeRef>)| {
-            let args = declared.into_iter().map(|ty| self.base_type(ty).oid).collect();
-            Candidate { row, args, variadic: 0, defaulted: 0 }
-        };
-        let candidates: Vec<_> = fitting.into_iter().map(candidate).collect();
-        let (first, types) = (candidates.first()?.clone(), Vec::from_iter(values.iter().map(|it| it.ty.oid)));
-        match self.best(&types, candidates) {
-            Found::Function(best) => Some(best.row),
-            Found::None | Found::Ambiguous => Some(first.row),
-        }
     }
 
     /// The values in the order of a function's arguments; `None`: it does not take them.

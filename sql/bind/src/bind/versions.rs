@@ -1,13 +1,11 @@
 //! What `phantom.postgres_version` means for names. A definition keeps the meaning that it had at its creation.
 
 use super::Binder;
-use super::call::Arguments;
 use super::resolve::{Candidate, fit_arguments};
-use super::stored::Naming;
 use crate::Oid;
 use crate::catalog::{CATALOG_18_KEY, SQL_18_KEY, VirtualColumn, VirtualTable};
 use crate::ir::FromColumn;
-use crate::registry::{CastContext, ProcRow, Registry};
+use crate::registry::{ProcRow, Registry};
 use sql_types::version::PostgresVersion;
 
 impl Binder<'_> {
@@ -41,22 +39,8 @@ impl Binder<'_> {
     /// Whether a function that came after PostgreSQL 15 competes with those of users. If not, it takes only the calls that
     /// no other function takes.
     pub(super) fn competes(&self, row: &ProcRow) -> bool {
-        // The bindings of a new expression are recorded by tracing it.
-        let follows_session = !self.is_stored() || matches!(self.names, Naming::Traced(..));
-        follows_session && row.since <= self.session.postgres_version()
+        self.is_new() && row.since <= self.session.postgres_version()
             || self.stored_type(SQL_18_KEY).is_some()
-    }
-
-    /// The first such function that takes a call with named arguments.
-    pub(super) fn newer_function_taking(&self, name: &str, args: &Arguments) -> Option<&'static ProcRow> {
-        Registry::get().newer_procs_named(name).iter().copied().find(|row| {
-            args.values.iter().zip(&args.names).enumerate().all(|(at, (value, name))| {
-                let at =
-                    name.as_ref().map_or(Some(at), |name| row.arg_names.iter().position(|own| own == name));
-                at.and_then(|at| row.args.get(at))
-                    .is_some_and(|want| self.can_coerce(value.ty.oid, *want, CastContext::Implicit))
-            })
-        })
     }
 }
 

@@ -15,7 +15,12 @@
 //! | `SCHEMA name` | a renamed schema, which qualifies the functions and operators of an extension |
 //! | `EXTENSION name` | the first object of an extension that has left that schema; there may be several |
 //! | `REG type literal` | the object in a literal of the `reg…` type with that OID |
+//! | `REG type IN literal`, `ROLE oid IN literal` | as without `IN`, inside an array or a row; such an object may be dropped |
 //! | `ROLE oid literal` | nothing: the key has the OID of the role in a `regrole` literal, which is no object of the database |
+//! | `CAST oid` | a user-defined cast |
+//! | `CASTS` | nothing: the expression uses no other casts from or to user-defined types than those that it lists |
+//! | `WITHOUT extension` | nothing: unqualified names do not mean the functions and operators of that extension |
+//! | `DOMAIN ARRAYS` | nothing: an array that is made of the values of a domain has the domain's array type |
 //! | `SQL 18` | nothing: the text has syntax or a function that came after PostgreSQL 15 |
 //! | `CATALOG 18` | nothing: its system catalogs have the columns of PostgreSQL 18 |
 //!
@@ -53,6 +58,19 @@ pub struct Bindings {
 }
 
 impl Bindings {
+    pub const CASTS_KEY: &str = "CASTS";
+    pub const DOMAIN_ARRAYS_KEY: &str = "DOMAIN ARRAYS";
+    pub const WITHOUT_KEY: &str = "WITHOUT ";
+    /// What precedes the literal in the key of a name inside an array or a row. No valid name begins so.
+    pub const INSIDE: &str = "IN ";
+
+    /// Whether a key is that of a name inside an array or a row.
+    pub fn is_inside(key: &str) -> bool {
+        let literal =
+            key.strip_prefix("REG ").or(key.strip_prefix("ROLE ")).and_then(|it| it.split_once(' '));
+        literal.is_some_and(|(_, literal)| literal.starts_with(Bindings::INSIDE))
+    }
+
     /// The SQL text of a stored expression, and its bindings.
     pub fn split(stored: &str) -> (&str, Bindings) {
         let parts = stored.strip_suffix(COMMENT_END).and_then(|rest| rest.rsplit_once(COMMENT_START));

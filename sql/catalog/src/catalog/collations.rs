@@ -147,8 +147,8 @@ impl CatalogSnapshot {
 
     /// The collation that a name without a schema means under a search path.
     pub fn collation_along(&self, path: &[Oid], name: &str) -> Option<Oid> {
-        let found =
-            [Oid::PG_CATALOG].iter().chain(path).filter_map(|schema| self.collation_in(*schema, name));
+        let implicit = (!path.contains(&Oid::PG_CATALOG)).then_some(&Oid::PG_CATALOG);
+        let found = implicit.into_iter().chain(path).filter_map(|schema| self.collation_in(*schema, name));
         // A user's collation may be older than the built-in one of its name.
         found.min_by_key(|oid| oid.is_newer_collation())
     }

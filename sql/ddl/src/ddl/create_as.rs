@@ -97,7 +97,11 @@ fn bound(
         }
         Ok(())
     })?;
-    view::for_storage(cx, (query, stored))
+    if create.materialized {
+        view::for_view(cx, (query, stored))
+    } else {
+        view::for_storage(cx, (query, stored))
+    }
 }
 
 /// REFRESH MATERIALIZED VIEW: the rows come into fresh storage, and take the old ones' place at commit. They are what the

@@ -7,7 +7,7 @@ use super::binding::{bind_text, resolve_type, usable_type, with_binder};
 use super::names::{self, display, fold, parts};
 use super::{change, routine, stored, temporary};
 use crate::access::ExecContext;
-use crate::bind::body::program_of;
+use crate::bind::body::{as_read, program_of};
 use crate::bind::is_polymorphic;
 use crate::bind::{Names, SupportFunction, support_function};
 use crate::catalog::{Descriptor, FunctionArg, FunctionColumn, FunctionDescriptor};
@@ -143,11 +143,11 @@ pub(super) fn described(
     }
     check_polymorphic(&function, cx)?;
     function.unquoted = unquoted::bound(&create.body, &function, cx)?;
+    // If this fails, the body could not run either.
+    let own = cx.info.under_settings(&function.settings, cx.txn.catalog().snapshot())?;
     if cx.info.settings.get("check_function_bodies").is_none_or(|value| value == "on") {
-        check_body(&function, cx)?;
+        check_body(&*as_read(&function, &own)?, cx)?;
     }
-    // The body could not run either.
-    cx.info.under_settings(&function.settings, cx.txn.catalog().snapshot())?;
     Ok(function)
 }
 

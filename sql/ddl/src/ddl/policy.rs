@@ -95,7 +95,7 @@ fn stored_predicate(
         return Err(SqlError::not_built("row.function in a policy"));
     }
     let text = named_by_oid(text, names.functions);
-    Ok((with_fixed_meaning(cx, text, TextKind::Policy(table, &names.relations)), names.relations))
+    Ok((with_fixed_meaning(cx, text, TextKind::Policy(table, &names.relations))?, names.relations))
 }
 
 fn missing(name: &str, table: &str) -> SqlError {

@@ -4,18 +4,17 @@
 //! attributes in the same way, and qualified calls follow an extension to its new schema.
 
 use super::composite::holds;
-use super::respell::{Edits, attach};
+use super::respell::Edits;
 use crate::bind::{Mentions, TextKind, mentions, stored_mentions};
 use crate::catalog::store::encode;
 use crate::catalog::stored_text::may_have_row_literal;
 use crate::catalog::{
     Bindings, CatalogSnapshot, Column, Descriptor, EXTENSION_KEY, FunctionDescriptor, Partition,
     PartitionBound, RangeEdge, SCHEMA_KEY, StoredQuery, TableDescriptor, TypeDefinition, TypeDescriptor,
-    domain_row, literal_key, schema_name,
+    domain_row, schema_name,
 };
 use crate::info::SessionInfo;
 use crate::oid::derived;
-use crate::quote::quote_identifier;
 use crate::registry::extension;
 use crate::syntax::lexer::tokens;
 use crate::types::{Datum, Io, TypeRef};
@@ -282,7 +281,7 @@ impl<'c> Renaming<'c> {
             let Renamed::Object { oid, name } = &self.what else {
                 self.new_literals(text, &found).apply(text);
                 if let Some(bindings) = self.moved(text, kind, found) {
-                    attach(bindings, text);
+                    bindings.attach_to(text);
                 }
                 continue;
             };
@@ -292,20 +291,10 @@ impl<'c> Renaming<'c> {
                 found.bindings.table.get_or_insert_with(|| name.clone());
             }
             if names_own_table || self.refers_to(&found, *oid) {
-                self.schema_literals(text, &found, *oid).apply(text);
                 found.bindings.renamed = true;
-                attach(found.bindings, text);
+                found.bindings.attach_to(text);
             }
         }
-    }
-
-    /// The `regnamespace` literals of an expression have no bindings, so they get the new name of their schema.
-    fn schema_literals(&self, text: &str, found: &Mentions, renamed: Oid) -> Edits {
-        Edits::of_literals(text, found, |ty, old| {
-            let is_renamed =
-                ty == Oid::REGNAMESPACE && found.bindings.objects.contains(&(literal_key(ty, old), renamed));
-            is_renamed.then(|| quote_identifier(&schema_name(self.after, renamed)))
-        })
     }
 
     /// Whether a text is bound to an object, or to one in that schema.

@@ -1,15 +1,15 @@
 //! Fixes the meaning of a new definition: its names get bindings, and its dates and times a spelling that is the same to
 //! every session.
 
-use crate::Oid;
 use crate::access::ExecContext;
-use crate::bind::{Mentions, Names, TextKind, mentions};
-use crate::catalog::{Bindings, CatalogSnapshot, FunctionDescriptor, StoredQuery, literal_key, schema_name};
+use crate::bind::{Mentions, Names, TextKind, mentions, new_mentions, reject_role_literals, stored_mentions};
+use crate::catalog::{CatalogSnapshot, FunctionDescriptor, StoredQuery, schema_name};
 use crate::quote::{quote_identifier, quote_literal};
 use crate::registry::Registry;
 use crate::syntax::lexer::{end_of, offset_of, tokens};
 use crate::types::format::OutputFormat;
 use crate::types::{Io, TypeRef};
+use crate::{Oid, Result};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -59,31 +59,27 @@ impl Edits {
     }
 }
 
-/// An expression whose dates, times and names depend neither on a session's settings nor on the current time.
-pub(super) fn with_fixed_meaning(cx: &ExecContext<'_>, mut text: String, kind: TextKind<'_>) -> String {
+/// A new expression whose dates, times and names depend neither on a session's settings nor on the current time.
+pub(super) fn with_fixed_meaning(
+    cx: &ExecContext<'_>,
+    mut text: String,
+    kind: TextKind<'_>,
+) -> Result<String> {
     let catalog = cx.txn.catalog().snapshot();
-    let found = mentions(catalog, cx.info, &cx.info.search_path, &text, kind);
-    // A text that has bindings is a copy, whose old names may be the new ones of other types.
-    let is_new = Bindings::of(&text).is_empty();
-    let types = found
-        .types
-        .iter()
-        .filter(|_| is_new)
-        .filter_map(|(place, ty)| Some((place.clone(), stored_name(catalog, *ty)?)));
+    let found = new_mentions(catalog, cx.info, &text, kind);
+    // The caller binds the text as a stored one and reports the errors in its own words. But a stored text also finds names
+    // outside the search path.
+    if let Some(error) = found.error.as_ref().filter(|_| stored_mentions(catalog, &text, kind).is_whole) {
+        return Err(error.clone().unplaced());
+    }
+    reject_role_literals(&found.bindings.objects)?;
+    let types =
+        found.types.iter().filter_map(|(place, ty)| Some((place.clone(), stored_name(catalog, *ty)?)));
     let edits = Edits::new(times_of(cx, &text, &found).0.into_iter().chain(types));
     edits.apply(&mut text);
-    let found = match edits.0.is_empty() {
-        true => found,
-        false => mentions(catalog, cx.info, &cx.info.search_path, &text, kind),
-    };
-    attach(found.bindings, &mut text);
-    text
-}
-
-/// Gives an expression its bindings, but none to a schema: RESTORE TABLE takes every schema for that of the table.
-pub(super) fn attach(mut bindings: Bindings, text: &mut String) {
-    bindings.objects.retain(|(key, _)| !key.starts_with(&literal_key(Oid::REGNAMESPACE, "")));
-    bindings.attach_to(text);
+    let found = if edits.0.is_empty() { found } else { new_mentions(catalog, cx.info, &text, kind) };
+    found.bindings.attach_to(&mut text);
+    Ok(text)
 }
 
 /// The same for the query of a view or a function, which knows its types by OID.

@@ -13,7 +13,7 @@ use super::{
     change, check, composite, exclusion, foreign_key, index, online, partition, rewrite, sequence, stored,
 };
 use crate::access::{ExecContext, Steps};
-use crate::bind::{Names, TextKind, bind_stored_expr, bind_trigger_condition, stored_mentions};
+use crate::bind::{Names, TextKind, bind_stored_expr, same_expr, stored_mentions};
 use crate::catalog::{Bindings, CheckConstraint, Descriptor, ShadowTableDescriptor, TableDescriptor};
 use crate::expr::compile;
 use crate::ir::Expr;
@@ -139,7 +139,6 @@ async fn alter_one(cx: &mut ExecContext<'_>, oid: Oid, changes: &[ColumnChange<'
     for change in changes {
         conversions.extend(convert(cx, &old.table, &mut table, change)?);
     }
-    reject_broken_triggers(cx, &old.table, &table)?;
     for text in table.statistics.iter().flat_map(|statistics| &statistics.expressions) {
         bind_stored_expr(cx.txn.catalog().snapshot(), text, Some(&table), None)?;
     }
@@ -153,13 +152,14 @@ async fn alter_one(cx: &mut ExecContext<'_>, oid: Oid, changes: &[ColumnChange<'
     index::add_collation_keys(cx, &old.table, &table).await?;
     if let [Conversion { at, text, value: Ok(expr), is_wider }] = &conversions[..]
         && may_succeed(cx, &old.table, *at, expr, *is_wider)
+        && is_same_for_all(cx, &old.table, text, expr, table.columns[*at].ty)
         && has_immutable_checks(cx, &table, *at)
         && (*is_wider || !is_checked_by_vector_index(&old, *at))
         && online::is_busy(cx, &old.table).await?
     {
         let (column, value, merges) = (Some(*at as i16 + 1), text.clone(), !is_wider);
         let shadow_table = ShadowTableDescriptor { oid: Oid::NONE, table, column, value, merges };
-        // An expression that needs the session's search path means nothing to the writers of others: it is done at once.
+        // A check that needs the session's search path means nothing to the writers of others: the change is done at once.
         if ShadowTable::new(&shadow_table, &old.table, cx.txn.catalog().snapshot()).is_ok() {
             return online::succeed(cx, shadow_table).await.map(|()| vec![]);
         }
@@ -201,8 +201,6 @@ async fn keep_implicit_casts(
         }
         let spelled = stored::stored_text(cx, stored::spelling(cx, old, text), Some(old))?;
         match bind(&spelled, &after) {
-            // The spelling loses the cast of `code::text <> ''` on a column of `text`. PostgreSQL refuses to make that an integer.
-            Err(_) if bind(text, &after).is_ok() => return Ok(false),
             // A check whose functions run statements does not bind this way under either type.
             Err(error) if bind(text, old).is_ok() => return Err(error.unplaced()),
             _ => *text = spelled,
@@ -323,6 +321,19 @@ fn may_succeed(
     online::may_succeed(cx, table) && (is_wider || !is_bound) && !crate::bind::may_change(expr)
 }
 
+/// Whether the job and every writer compute from `text` what this session computes from `expr`. They inline its functions
+/// without this session's search path.
+fn is_same_for_all(
+    cx: &ExecContext<'_>,
+    table: &TableDescriptor,
+    text: &str,
+    expr: &Expr,
+    to: TypeRef,
+) -> bool {
+    let neutral = bind_stored_expr(cx.txn.catalog().snapshot(), text, Some(table), Some(to));
+    neutral.is_ok_and(|neutral| same_expr(&neutral, expr))
+}
+
 /// Whether each value stays the same number.
 fn widens(from: TypeRef, to: TypeRef) -> bool {
     const WIDER: [Oid; 3] = [Oid::INT2, Oid::INT4, Oid::INT8];
@@ -383,7 +394,7 @@ fn cannot_cast(
         .with_hint(format!("You might need to specify \"USING {quoted}::{written}\"."))
 }
 
-/// Views, policies and generated columns are bound to the type that a column has.
+/// Views, policies, triggers and generated columns are bound to the type that a column has.
 fn reject_users(cx: &ExecContext<'_>, table: &TableDescriptor, at: usize) -> Result<()> {
     let catalog = cx.txn.catalog().snapshot();
     let (number, name) = (at as i16 + 1, &table.columns[at].name);
@@ -395,28 +406,24 @@ fn reject_users(cx: &ExecContext<'_>, table: &TableDescriptor, at: usize) -> Res
             return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).with_detail(detail));
         }
     }
-    reject_readers(cx, table.oid, number, name)
+    reject_readers(cx, table.oid, number, name)?;
+    reject_triggers(cx, table, number, name)
 }
 
-/// Reports 0A000 if the WHEN of a trigger does not take the new types: every write would fail.
-fn reject_broken_triggers(cx: &ExecContext<'_>, old: &TableDescriptor, new: &TableDescriptor) -> Result<()> {
+/// Reports 0A000 for a column that a trigger has in its WHEN or its UPDATE OF.
+fn reject_triggers(cx: &ExecContext<'_>, table: &TableDescriptor, number: i16, name: &str) -> Result<()> {
     let names = Names { catalog: cx.txn.catalog().snapshot(), session: cx.info };
-    for trigger in &old.triggers {
-        let Some(when) = &trigger.condition else { continue };
-        let binds = |table| bind_trigger_condition(names.catalog, table, when).is_ok();
-        if binds(new) || !binds(old) {
-            continue;
-        }
-        let text = stored::StoredText::of_trigger(when);
-        let mut retyped = old.columns.iter().zip(&new.columns).filter(|(old, new)| old.ty != new.ty);
-        if let Some((column, _)) = retyped.find(|(column, _)| text.reads(names.catalog, old, column.number)) {
-            let trigger = dependency::describe(&names, dependency::Object::Trigger(old.oid, trigger.oid));
-            let message = "cannot alter type of a column used in a trigger definition";
-            return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message)
-                .with_detail(format!("{trigger} depends on column \"{}\"", column.name)));
-        }
-    }
-    Ok(())
+    let reads = |when: &String| stored::StoredText::of_trigger(when).reads(names.catalog, table, number);
+    let mut triggers = table.triggers.iter();
+    let Some(trigger) =
+        triggers.find(|it| it.columns.contains(&number) || it.condition.as_ref().is_some_and(reads))
+    else {
+        return Ok(());
+    };
+    let trigger = dependency::describe(&names, dependency::Object::Trigger(table.oid, trigger.oid));
+    let message = "cannot alter type of a column used in a trigger definition";
+    Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message)
+        .with_detail(format!("{trigger} depends on column \"{name}\"")))
 }
 
 /// Reports 0A000 for a new type of a column or an attribute that a view or a policy reads.

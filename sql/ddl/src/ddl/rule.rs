@@ -32,6 +32,7 @@ async fn create(create: &CreateRule, cx: &mut ExecContext<'_>) -> Result<()> {
     if !is_temporary && queries.iter().any(|query| view::reads_temporary(cx, query)) {
         return Err(SqlError::not_built("a temporary table in the rule of a permanent relation"));
     }
+    queries.iter().try_for_each(|query| crate::bind::reject_role_literals(&query.types))?;
     queries.iter_mut().for_each(|query| respell::fix_times(cx, query, None));
     let (event, is_instead) = (create.event, create.is_instead);
     if let Some(old) = find(&relation, &name, cx).ok().filter(|_| create.or_replace) {

@@ -2,13 +2,14 @@
 //! conditions of triggers. Their column names follow a renaming, and their other names have bindings (`catalog::bindings`).
 
 use super::binding::{ExprSite, bind_default, check_place, with_binder};
-use super::respell::{attach, with_fixed_meaning};
+use super::respell::with_fixed_meaning;
 use super::{change, index};
 use crate::access::ExecContext;
 use crate::bind::{
-    Names, TextKind, bind_expr_text, bind_stored_expr, functions_called, mentions, stored_mentions,
+    Names, TextKind, bind_expr_text, bind_stored_expr, functions_called, mentions, new_mentions,
+    stored_mentions,
 };
-use crate::catalog::stored_text::nextval_text;
+use crate::catalog::stored_text::{nextval_text, stored_functions};
 use crate::catalog::{
     Bindings, CatalogSnapshot, Descriptor, NEXTVAL, StoredRelation, TableDescriptor, function_oid_name,
 };
@@ -185,7 +186,7 @@ pub(super) fn stored_text(
     text: String,
     table: Option<&TableDescriptor>,
 ) -> Result<String> {
-    Ok(with_fixed_meaning(cx, with_stored_calls(cx, text, table)?, TextKind::Value(table, None)))
+    with_fixed_meaning(cx, with_stored_calls(cx, text, table)?, TextKind::Value(table, None))
 }
 
 /// As `stored_text`, of an expression that is assigned to a type.
@@ -195,13 +196,17 @@ pub(super) fn stored_value_text(
     table: Option<&TableDescriptor>,
     ty: TypeRef,
 ) -> Result<String> {
-    Ok(with_fixed_meaning(cx, with_stored_calls(cx, text, table)?, TextKind::Value(table, Some(ty))))
+    with_fixed_meaning(cx, with_stored_calls(cx, text, table)?, TextKind::Value(table, Some(ty)))
 }
 
 /// As `stored_text`, of the WHEN of a trigger.
-pub(super) fn stored_trigger_when(cx: &ExecContext<'_>, text: String, table: &TableDescriptor) -> String {
+pub(super) fn stored_trigger_when(
+    cx: &ExecContext<'_>,
+    text: String,
+    table: &TableDescriptor,
+) -> Result<String> {
     let kind = TextKind::Trigger(table);
-    let found = mentions(cx.txn.catalog().snapshot(), cx.info, &cx.info.search_path, &text, kind);
+    let found = new_mentions(cx.txn.catalog().snapshot(), cx.info, &text, kind);
     with_fixed_meaning(cx, named_by_oid(text, found.functions), kind)
 }
 
@@ -222,6 +227,8 @@ fn checked_calls(
 ) -> Result<Vec<(usize, Oid)>> {
     match with_binder(cx, |bind_cx| functions_called(bind_cx, text, table)) {
         Err(denied) if denied.code() == SqlState::INSUFFICIENT_PRIVILEGE => Err(denied.unplaced()),
+        // Only the server may name a function by its OID.
+        Err(error) if stored_functions(text).next().is_some() => Err(error.unplaced()),
         called => Ok(called.unwrap_or_default()),
     }
 }
@@ -238,7 +245,7 @@ pub(super) fn granted_text(
         let object = privilege::Object::function(function);
         object.require(catalog, cx.info.role, Privileges::EXECUTE, &function.name)?;
     }
-    let text = with_fixed_meaning(cx, named_by_oid(text, called), TextKind::Value(table, None));
+    let text = with_fixed_meaning(cx, named_by_oid(text, called), TextKind::Value(table, None))?;
     // Binding checks the privileges on what their bodies call.
     match with_binder(cx, |bind_cx| bind_expr_text(bind_cx, &text, table, None)) {
         Err(denied) if denied.code() == SqlState::INSUFFICIENT_PRIVILEGE => Err(denied),
@@ -292,9 +299,9 @@ pub(super) async fn bind_own_names(cx: &mut ExecContext<'_>, table: Oid) -> Resu
         for text in
             column.default.iter_mut().chain(&mut column.generated).filter(|text| text.contains(&old.name))
         {
-            let found = mentions(cx.txn.catalog().snapshot(), cx.info, &cx.info.search_path, text, kind);
+            let found = mentions(cx.txn.catalog().snapshot(), cx.info, &[old.schema], text, kind);
             changed |= found.bindings != Bindings::of(text);
-            attach(found.bindings, text);
+            found.bindings.attach_to(text);
         }
     }
     if changed { change::replace(cx, Descriptor::Table(new)).await } else { Ok(()) }

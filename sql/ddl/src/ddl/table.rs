@@ -2,6 +2,7 @@
 
 use super::column::{Definition, settle_generated};
 use super::inherit::{self, InheritedColumns};
+use super::names::fold;
 use super::tablespace::assign;
 use super::{change, check, constraint, index, like, method, partition, temporary, typed};
 use crate::access::ExecContext;
@@ -14,7 +15,7 @@ use crate::syntax::lexer::offset_of;
 use crate::table::Partitions;
 use crate::words::TableMethod;
 use crate::{Oid, Result, SqlError, SqlState};
-use sqlparser::ast::{ColumnDef, TableConstraint};
+use sqlparser::ast::{ColumnDef, ColumnOption, TableConstraint};
 use txn::NewStorage;
 
 pub(super) async fn create(create: &CreateTable, cx: &mut ExecContext<'_>) -> Result<()> {
@@ -32,7 +33,12 @@ pub(super) async fn create(create: &CreateTable, cx: &mut ExecContext<'_>) -> Re
     let mut definition = Definition::of(begin(create, schema, name, cx).await?);
     let copied = add_columns(create, &mut definition, cx).await?;
     let Definition { mut table, constraints, sequences, .. } = definition;
-    (0..table.columns.len()).try_for_each(|at| settle_generated(&mut table, at, cx))?;
+    for at in 0..table.columns.len() {
+        // An expression from a parent or from LIKE keeps the meaning that it has there.
+        if writes_generation(create, &table.columns[at].name) {
+            settle_generated(&mut table, at, cx)?;
+        }
+    }
     set_layout(&mut table);
     match &create.server {
         Some(server) => {
@@ -66,6 +72,15 @@ pub(super) async fn create(create: &CreateTable, cx: &mut ExecContext<'_>) -> Re
         like::finish(source, oid, cx).await?;
     }
     constraint::add_all(cx, oid, &foreign).await
+}
+
+/// Whether the statement itself has the generation expression of a column.
+fn writes_generation(create: &CreateTable, name: &str) -> bool {
+    create.elements.iter().any(|element| {
+        let TableElement::Column(column) = element else { return false };
+        let mut options = column.options.iter().map(|it| &it.option);
+        fold(&column.name) == name && options.any(|it| matches!(it, ColumnOption::Generated { .. }))
+    })
 }
 
 /// Gives a definition its columns and collects its constraints; what LIKE has left to do.

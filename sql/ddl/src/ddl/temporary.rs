@@ -7,7 +7,6 @@ use crate::access::ExecContext;
 use crate::bind::Names;
 use crate::catalog::store::descriptor_key;
 use crate::catalog::{Descriptor, SchemaDescriptor};
-use crate::info::SecurityContext;
 use crate::privilege::Object;
 use crate::words::{OnCommit, Privileges};
 use crate::{Oid, Result, SqlError, SqlState};
@@ -30,7 +29,7 @@ pub(super) async fn target(
     if !is_temporary && !names_own {
         return permanent_target(name, cx);
     }
-    if cx.info.security_context == SecurityContext::Maintenance {
+    if cx.info.security_context.is_restricted() {
         let message = "cannot create temporary table within security-restricted operation";
         return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
     }

@@ -49,7 +49,11 @@ pub(super) async fn create(create: &CreateTrigger, cx: &mut ExecContext<'_>) -> 
         each_row: create.each_row,
         events: create.events.clone(),
         columns,
-        condition: create.condition.as_ref().map(|when| stored_trigger_when(cx, when.to_string(), &table)),
+        condition: create
+            .condition
+            .as_ref()
+            .map(|when| stored_trigger_when(cx, when.to_string(), &table))
+            .transpose()?,
         args: create.args.clone(),
         disabled: false,
         constraint,

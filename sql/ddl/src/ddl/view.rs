@@ -127,12 +127,17 @@ pub(super) async fn set_default(
 
 /// The query of a new view or table, and what to keep of it. Parameters have no place there.
 pub(super) fn bound(cx: &ExecContext<'_>, query: &Statement) -> Result<(Query, StoredQuery)> {
-    for_storage(cx, with_binder(cx, |bind_cx| bind_stored(bind_cx, query))?)
+    for_view(cx, with_binder(cx, |bind_cx| bind_stored(bind_cx, query))?)
 }
 
 /// The same for a query that does not run now.
 pub(super) fn unread(cx: &ExecContext<'_>, query: &Statement) -> Result<(Query, StoredQuery)> {
-    for_storage(cx, with_binder(cx, |bind_cx| bind_unread(bind_cx, query))?)
+    for_view(cx, with_binder(cx, |bind_cx| bind_unread(bind_cx, query))?)
+}
+
+pub(super) fn for_view(cx: &ExecContext<'_>, bound: (Query, StoredQuery)) -> Result<(Query, StoredQuery)> {
+    crate::bind::reject_role_literals(&bound.1.types)?;
+    for_storage(cx, bound)
 }
 
 pub(super) fn for_storage(

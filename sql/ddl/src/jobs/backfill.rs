@@ -71,7 +71,7 @@ pub(super) async fn step(
     if built.is_empty() && !has_segments {
         return Err(SqlError::internal("a job that builds nothing"));
     }
-    let info = SessionInfo::of_absent_owner(&catalog, table.owner, &record.settings);
+    let info = SessionInfo::of_absent_owner(&catalog, table.owner, (record.owner, &record.settings));
     if record.rows == 0 {
         estimate(node, job)?;
     }

@@ -28,7 +28,7 @@ pub(super) async fn reject_unfit(node: &SqlNode, record: &JobRecord, view: &Read
     let row = row.ok_or_else(|| SqlError::internal("a rejection without its row"))?;
     let mut values = vec![Datum::Null; codec.width()];
     ValueSource::View(view).decode(&codec, (&key, &row), codec.live_columns(), &mut values).await?;
-    let info = SessionInfo::of_absent_owner(&catalog, table.owner, &record.settings);
+    let info = SessionInfo::of_absent_owner(&catalog, table.owner, (record.owner, &record.settings));
     shadow_table.row(&values, &EvalContext { call: CallContext::new(&info, &catalog), params: &[] })?;
     Err(SqlError::internal("a rejection of a row that fits"))
 }

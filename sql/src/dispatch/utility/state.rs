@@ -2,9 +2,9 @@
 //! the calling statement ends.
 
 use crate::access::ExecContext;
+use crate::info::SessionInfo;
 use crate::info::effects::{Effect, SettingChange};
 use crate::info::objects::StatementEntry;
-use crate::info::{SecurityContext, SessionInfo};
 use crate::plan::prepare::resolve_type;
 use crate::plan::{self, PlanContext};
 use crate::settings::{SettingSource, Settings};
@@ -54,7 +54,7 @@ pub(super) async fn change(statement: &SessionStatement, cx: &mut ExecContext<'_
 
 /// Returns the tag, or 42501 during maintenance: an owner's code must leave nothing behind in another role's session.
 fn unrestricted(tag: &'static str, info: &SessionInfo) -> Result<&'static str> {
-    if info.security_context != SecurityContext::Maintenance {
+    if !info.security_context.is_restricted() {
         return Ok(tag);
     }
     let message = format!("cannot execute {tag} within security-restricted operation");

@@ -5,6 +5,7 @@ use crate::access::cursor::is_query;
 use crate::access::freshness::Upcoming;
 use crate::access::newest::{Restart, follow_catalog, lock_and_learn, renew};
 use crate::access::{ExecContext, Progress, RowSink, lock};
+use crate::bind::body::with_escapes;
 use crate::bind::{NamedParam, ParamTypes};
 use crate::expr::routine::{Machine, Rows, Value, within_fragment};
 use crate::plan::prepared::{arguments_query, check_count, check_result_type};
@@ -187,6 +188,7 @@ impl Run {
             let message = "query string argument of EXECUTE is null";
             return Err(SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, message));
         };
+        let text = with_escapes(&text, cx.info)?;
         let frame = &self.body.machine.frame;
         let table = |(name, slot): &(String, usize)| {
             (name.clone(), frame.values[*slot].clone(), frame.types[*slot].ty)
@@ -202,7 +204,7 @@ impl Run {
             params.push(value);
         }
         let (types, mut texts) = (ParamTypes::named(names).with_collations(collations), separate(&text));
-        let last = texts.pop().unwrap_or_else(|| text.as_str().into());
+        let last = texts.pop().unwrap_or_else(|| (*text).into());
         for text in texts {
             let ready = self.of_text(text, types.clone(), params.clone(), cx)?;
             let mut ready = Box::pin(self.resolved(ready, cx)).await?;

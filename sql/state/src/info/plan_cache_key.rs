@@ -17,10 +17,11 @@ pub struct PlanCacheKey {
 }
 
 /// The settings that affect constants, name resolution or planning.
-const SETTINGS: [&str; 9] = [
+const SETTINGS: [&str; 10] = [
     "timezone",
     "datestyle",
     "intervalstyle",
+    "standard_conforming_strings",
     "row_security",
     "session_replication_role",
     "phantom.distribute",

@@ -4,20 +4,25 @@ use super::effects::{Effect, SettingChange};
 use super::role::check_identity;
 use super::{SessionInfo, schemas_of};
 use crate::catalog::{CatalogSnapshot, FunctionDescriptor};
-use crate::privilege::member::is_superuser;
+use crate::privilege::member::{has_privileges_of, is_superuser};
 use crate::settings::{SettingSource, Settings};
 use crate::{Oid, Result};
 use std::sync::Arc;
 
+/// The search path of maintenance that must not use the path of the role that started it.
+const MAINTENANCE_PATH: &str = "pg_catalog, pg_temp";
+
 impl SessionInfo {
-    /// The context of a table's owner for a job, which may outlive the session whose settings it has.
+    /// The context of a table's owner for a job, which may outlive the session of `issuer`, whose settings it has.
     pub fn of_absent_owner(
         catalog: &CatalogSnapshot,
         owner: Oid,
-        settings: &[(String, String)],
+        (issuer, settings): (Oid, &[(String, String)]),
     ) -> SessionInfo {
         let now = crate::types::now();
-        let nobody = SessionInfo {
+        let issuer = SessionInfo {
+            role: issuer,
+            security_context: SecurityContext::Owner,
             settings: Settings::default().picture(),
             transaction_start: now,
             statement_start: now,
@@ -29,15 +34,23 @@ impl SessionInfo {
             local: true,
             resets: false,
         });
-        nobody.of_owner(catalog, owner).changed(&changes.collect::<Vec<_>>(), catalog)
+        issuer.changed(&changes.collect::<Vec<_>>(), catalog).of_owner(catalog, owner)
     }
 
     /// The context of a relation's owner during maintenance of the relation.
+    ///
+    /// The search path chooses the code that runs as the owner. So it stays only for a role that has the owner's privileges
+    /// anyway, and only under PostgreSQL 15: the version that brought MAINTAIN fixes the path for every role.
     pub fn of_owner(&self, catalog: &CatalogSnapshot, owner: Oid) -> SessionInfo {
-        SessionInfo {
-            effects: Arc::default(),
-            ..self.acting_as(catalog, owner, SecurityContext::Maintenance)
+        let is_trusted = self.security_context != SecurityContext::Delegated
+            && has_privileges_of(catalog, self.role, owner);
+        let context = if is_trusted { SecurityContext::Maintenance } else { SecurityContext::Delegated };
+        let info = SessionInfo { effects: Arc::default(), ..self.acting_as(catalog, owner, context) };
+        if is_trusted && !self.behavior().has_maintain_privilege {
+            return info;
         }
+        let (name, value) = ("search_path".to_owned(), MAINTENANCE_PATH.to_owned());
+        info.changed(&[SettingChange { name, value, local: true, resets: false }], catalog)
     }
 
     /// The session with the privileges of the server itself, for statements on the server's own tables.
@@ -78,8 +91,8 @@ impl SessionInfo {
         let caller = self.current(catalog);
         let info = match function.for_owner {
             true => {
-                let security_context = if caller.security_context == SecurityContext::Maintenance {
-                    SecurityContext::Maintenance
+                let security_context = if caller.security_context.is_restricted() {
+                    caller.security_context
                 } else {
                     SecurityContext::Owner
                 };
@@ -140,18 +153,26 @@ pub enum SecurityContext {
     Session,
     /// That of an owner: of a table, during referential actions, or of a SECURITY DEFINER function.
     Owner,
-    /// That of a relation's owner during maintenance, whichever role started it: PostgreSQL's security-restricted operation.
-    /// Code that runs in it must not change session state.
+    /// That of a relation's owner during maintenance: PostgreSQL's security-restricted operation.
     Maintenance,
+    /// The same, started by a role that lacks the owner's privileges. The session's temporary objects are hidden.
+    Delegated,
 }
 
 impl SecurityContext {
+    /// Whether it is a security-restricted operation, whose code must not change session state.
+    pub fn is_restricted(self) -> bool {
+        matches!(self, SecurityContext::Maintenance | SecurityContext::Delegated)
+    }
+
     /// Where the session's roles cannot be changed, in the words of PostgreSQL's errors; `None`: they can.
     pub(crate) fn keeps_role(self) -> Option<&'static str> {
         match self {
             SecurityContext::Session => None,
             SecurityContext::Owner => Some("security-definer function"),
-            SecurityContext::Maintenance => Some("security-restricted operation"),
+            SecurityContext::Maintenance | SecurityContext::Delegated => {
+                Some("security-restricted operation")
+            }
         }
     }
 }

@@ -51,10 +51,11 @@ fn function(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     }
     let Some(row) = Registry::get().proc(wanted) else { return Ok(Datum::Null) };
     let names = cx.names();
-    if row.namespace == Oid::NONE {
-        return Ok(visible_by_extension(&names, wanted));
-    }
-    Ok(Datum::Bool(names.path().contains(&row.namespace)))
+    Ok(match row.namespace {
+        Oid::NONE if !cx.catalog.has(wanted) => Datum::Null,
+        Oid::NONE | Oid::PG_CATALOG => Datum::Bool(!names.function_shown(row).contains('.')),
+        schema => Datum::Bool(names.path().contains(&schema)),
+    })
 }
 
 fn text_search(cx: &SystemContext<'_>, args: &[Datum], kind: TextSearchKind) -> Result<Datum> {

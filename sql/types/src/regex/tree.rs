@@ -194,6 +194,11 @@ impl Node {
         matches!(self, Node::Back { .. }) || self.children().iter().any(Node::has_back_reference)
     }
 
+    pub(super) fn has_caseless_back_reference(&self) -> bool {
+        matches!(self, Node::Back { ignore_case: true, .. })
+            || self.children().iter().any(Node::has_caseless_back_reference)
+    }
+
     /// Whether the crate gets a lookahead or lookbehind for it.
     fn is_lookaround(&self) -> bool {
         use Assertion::{NoWordEdge, WordEdge, WordEnd, WordStart};

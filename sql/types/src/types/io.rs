@@ -411,7 +411,7 @@ impl<'a> Io<'a> {
             Datum::Uuid(value) => out.extend_from_slice(value),
             Datum::Array(_) if range::is_multirange(ty) => self.family_send(ty, value, out),
             Datum::Array(value) => array::send(self, ty, value, out),
-            Datum::Record(fields) => record::send(self, fields, out),
+            Datum::Record(fields) => record::send(self, ty, fields, out),
         }
     }
 

@@ -209,10 +209,13 @@ pub(super) fn recv(io: &Io<'_>, shape: &RowShape, bytes: &[u8]) -> Result<Datum>
     Ok(shape.row(values))
 }
 
-pub(super) fn send(io: &Io<'_>, fields: &[(Oid, Datum)], out: &mut Vec<u8>) {
+/// Writes the binary format of a row. A field of a named row type has its declared type there, which may be a domain.
+pub(super) fn send(io: &Io<'_>, row_type: Oid, fields: &[(Oid, Datum)], out: &mut Vec<u8>) {
+    let shape = io.lookup.row_shape(row_type);
     out.extend_from_slice(&(fields.len() as i32).to_be_bytes());
-    for (ty, value) in fields {
-        out.extend_from_slice(&ty.0.to_be_bytes());
+    for (at, (ty, value)) in fields.iter().enumerate() {
+        let declared = shape.as_ref().and_then(|shape| shape.fields.get(at)).filter(|it| it.base.oid == *ty);
+        out.extend_from_slice(&declared.map_or(*ty, |field| field.ty.oid).0.to_be_bytes());
         super::array::send_item(io, *ty, value, out);
     }
 }

@@ -1,12 +1,13 @@
 //! Domains in expressions. A bound value has the base type; where the domain matters, it is traced to the value's source.
 
+use super::{is_any_family, is_polymorphic};
 use crate::Oid;
 use crate::bind::collation::output_type;
-use crate::bind::resolve::{Candidate, Found, Routine};
 use crate::bind::scope::Clause;
 use crate::bind::{Binder, ParamTypes, json_operation, json_returning};
-use crate::catalog::{CatalogSnapshot, Descriptor, FunctionDescriptor};
+use crate::catalog::{Bindings, CatalogSnapshot, Descriptor};
 use crate::ir::{CastKind, ColumnRef, CteBody, Expr, ExprKind, FromKind, Query, SubqueryKind, TableFunction};
+use crate::registry::Registry;
 use crate::types::TypeRef;
 use crate::types::sql_json::Operation;
 use std::cell::RefCell;
@@ -18,8 +19,10 @@ struct DomainTrace<'q> {
     queries: Vec<&'q Query>,
     params: &'q [Oid],
     /// The outputs that have been traced. WITH queries that read each other twice have exponentially many paths to them.
-    outputs: &'q RefCell<BTreeMap<(*const Query, usize), Option<Oid>>>,
+    outputs: &'q TracedOutputs,
 }
+
+type TracedOutputs = RefCell<BTreeMap<(*const Query, usize), Option<Oid>>>;
 
 impl ParamTypes {
     pub fn with_domains(self, domains: Vec<Oid>) -> ParamTypes {
@@ -49,9 +52,13 @@ impl<'q> DomainTrace<'q> {
                 catalog.row_shape(arg.ty.oid)?.fields.get(position(*field)?)?.ty.oid
             }
             ExprKind::Call { function: Oid::SQL_JSON | Oid::SQL_JSON_STABLE, .. } => json_returning(value)?,
-            ExprKind::Call { function, .. } | ExprKind::SetCall { function, .. } => {
-                catalog.function(*function)?.returns.oid
-            }
+            ExprKind::Call { .. }
+            | ExprKind::SetCall { .. }
+            | ExprKind::Aggregate(_)
+            | ExprKind::Window(_) => match self.of_result(value)? {
+                (Oid::ANYARRAY | Oid::ANYCOMPATIBLEARRAY, _) => return None,
+                (_, ty) => ty,
+            },
             ExprKind::Coalesce(args) | ExprKind::MinMax { args, .. } => {
                 common(args.iter().map(|arg| self.of(arg)))?
             }
@@ -64,6 +71,35 @@ impl<'q> DomainTrace<'q> {
             _ => return None,
         };
         catalog.domain(declared).map(|_| declared)
+    }
+
+    /// The declared result type of a call, and the type that it stands for: itself, or if it is polymorphic, the domain of
+    /// all the values and elements that determine it.
+    fn of_result(&self, call: &'q Expr) -> Option<(Oid, Oid)> {
+        let (function, args) = match &call.kind {
+            ExprKind::Call { function, args, .. } | ExprKind::SetCall { function, args } => (*function, args),
+            ExprKind::Aggregate(call) if call.direct.is_empty() => (call.function, &call.args),
+            ExprKind::Window(call) => (call.function, &call.args),
+            _ => return None,
+        };
+        let (user, own) = (self.catalog.function(function), Registry::get().proc(function));
+        let returns = user.map(|it| it.returns.oid).or(own.map(|row| row.ret))?;
+        if !is_polymorphic(returns) {
+            return Some((returns, returns));
+        }
+        let declared = user.map(|it| it.arg_types()).or_else(|| own.map(|row| row.args.to_vec()))?;
+        let is_related = |ty: &Oid| is_polymorphic(*ty) && is_any_family(*ty) == is_any_family(returns);
+        let related = declared.into_iter().zip(args).filter(|(ty, _)| is_related(ty));
+        let domain = common(related.map(|(ty, arg)| match (ty, &arg.kind) {
+            (Oid::ANYELEMENT | Oid::ANYNONARRAY | Oid::ANYCOMPATIBLE | Oid::ANYCOMPATIBLENONARRAY, _) => {
+                self.of(arg)
+            }
+            (_, ExprKind::Cast { kind: CastKind::ArrayElements(_), arg, explicit: false }) => {
+                self.catalog.user_array_element(arg.ty.oid)
+            }
+            _ => self.catalog.user_array_element(arg.ty.oid),
+        }));
+        Some((returns, domain.filter(|it| self.catalog.domain(*it).is_some())?))
     }
 
     fn of_column(&self, column: ColumnRef) -> Option<Oid> {
@@ -139,11 +175,61 @@ fn common(mut domains: impl Iterator<Item = Option<Oid>>) -> Option<Oid> {
     domains.next()?.filter(|first| domains.all(|other| other == Some(*first)))
 }
 
-impl<'a> Binder<'a> {
+impl Binder<'_> {
     pub(in crate::bind) fn domain_of(&self, value: &Expr) -> Option<Oid> {
+        self.trace(|trace| trace.of(value), &RefCell::default())
+    }
+
+    fn trace<'q, T>(&'q self, ask: impl FnOnce(DomainTrace<'q>) -> T, outputs: &'q TracedOutputs) -> T {
         let queries = self.levels.iter().map(|level| &level.query).collect();
         let params = if self.params.domains.is_empty() { &self.params.types } else { &self.params.domains };
-        DomainTrace { catalog: self.catalog, queries, params, outputs: &RefCell::default() }.of(value)
+        ask(DomainTrace { catalog: self.catalog, queries, params, outputs })
+    }
+
+    /// Gives a polymorphic call or `ARRAY(query)` the array type of the domain that all its elements have.
+    pub(in crate::bind) fn with_domain_elements(&self, array: Expr) -> Expr {
+        let Some(element) = self.element_of(array.ty.oid) else { return array };
+        let domain = self.trace(
+            |trace| match &array.kind {
+                ExprKind::Subquery(it) if matches!(it.kind, SubqueryKind::Array) => {
+                    trace.of_output(trace.queries.len(), &it.query, 0)
+                }
+                ExprKind::SetCall { .. } => None,
+                _ => trace.of_result(&array).filter(|(declared, _)| is_polymorphic(*declared)).map(|it| it.1),
+            },
+            &RefCell::default(),
+        );
+        let fits = |domain: &Oid| {
+            let base = self.base_type(TypeRef::of(*domain));
+            (base.oid, base.collation) == (element, output_type(&array).collation)
+        };
+        let Some(ty) =
+            domain.filter(fits).and_then(|it| self.array_of(it)).filter(|_| self.has_domain_arrays())
+        else {
+            return array;
+        };
+        let (ty, at) = (self.ty(ty), array.at);
+        match self.as_written {
+            true => Expr { ty, ..array },
+            false => {
+                let kind = ExprKind::Cast { kind: CastKind::Relabel, arg: Box::new(array), explicit: false };
+                Expr::new(kind, ty).with_at(at)
+            }
+        }
+    }
+
+    /// Whether an array of the values of a domain gets the domain's array type, which a new definition then records. Earlier
+    /// releases used the base type, and their definitions keep it.
+    pub(in crate::bind) fn has_domain_arrays(&self) -> bool {
+        if self.is_new() {
+            self.note_type(Bindings::DOMAIN_ARRAYS_KEY, Oid::NONE);
+        }
+        self.is_new() || self.stored_type(Bindings::DOMAIN_ARRAYS_KEY).is_some()
+    }
+
+    /// The domain of each value that has one, and the type of each other value.
+    pub(in crate::bind) fn domains_of(&self, values: &[Expr]) -> Vec<Oid> {
+        values.iter().map(|value| self.domain_of(value).unwrap_or(value.ty.oid)).collect()
     }
 
     /// Whether a value is a column that has a domain already. It is not checked again: an outer join may have made it null.
@@ -169,7 +255,8 @@ impl<'a> Binder<'a> {
     pub(in crate::bind) fn with_base_cast(&self, value: Expr) -> Expr {
         let is_traced =
             self.needs_domains || matches!(self.clause, Clause::Select | Clause::Returning | Clause::Values);
-        if !is_traced || self.is_stored() && !self.as_written {
+        let is_older = !self.is_new() && self.stored_type(Bindings::DOMAIN_ARRAYS_KEY).is_none();
+        if !is_traced || is_older && !self.as_written {
             return value;
         }
         // The modifier of a row stands for the names of its fields.
@@ -181,32 +268,6 @@ impl<'a> Binder<'a> {
         }
         Expr::new(ExprKind::Cast { kind: CastKind::Relabel, arg: Box::new(value), explicit: true }, ty)
             .with_at(at)
-    }
-
-    /// Among functions that differ only in domains, the one for the arguments' domains, or else for the base types.
-    pub(in crate::bind) fn overload_by_domain(
-        &self,
-        found: Found<Routine<'a>>,
-        values: &[Expr],
-    ) -> Found<Routine<'a>> {
-        let Found::Function(Candidate { row: Routine::User(first), ref args, variadic: 0, defaulted }) =
-            found
-        else {
-            return found;
-        };
-        let mut overloads = self.user_functions(&[first.schema], &first.name, values.len(), false);
-        overloads.retain(|other| other.args == *args && (other.variadic, other.defaulted) == (0, defaulted));
-        if overloads.len() < 2 {
-            return found;
-        }
-        let declared: Vec<Oid> =
-            values.iter().map(|value| self.domain_of(value).unwrap_or(value.ty.oid)).collect();
-        let misses = |function: &FunctionDescriptor, types: &[Oid]| {
-            function.args.iter().zip(types).filter(|(arg, ty)| arg.ty.oid != **ty).count()
-        };
-        let best =
-            overloads.into_iter().min_by_key(|c| (misses(c.row, &declared) > 0, misses(c.row, &c.args)));
-        best.map_or(found, |best| Found::Function(best.of(Routine::User)))
     }
 }
 

@@ -10,7 +10,7 @@ impl Names<'_> {
     /// The type that a text means: `numeric(3,2)`, `"S"."Mood"[]`, `timestamp with time zone`.
     pub fn type_meant(&self, text: &str) -> Result<Oid> {
         let is_word = !text.is_empty() && text.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit());
-        if let Some(known) = builtin_type_named(text).filter(|_| is_word) {
+        if let Some(known) = builtin_type_named(text).filter(|_| is_word && !self.hides_type(text)) {
             return Ok(known);
         }
         self.modified_type_meant(text).map(|ty| ty.oid)

@@ -11,14 +11,6 @@ impl Names<'_> {
         lasting.find_map(|schema| self.catalog.text_search_in(kind, schema, name))
     }
 
-    /// The user-defined configuration that an unqualified name finds before a built-in one.
-    pub fn shadowing_configuration(&self, name: &str) -> Option<Oid> {
-        let (kind, parts) = (TextSearchKind::Configuration, super::split(name).ok()?);
-        let [name] = &parts[..] else { return None };
-        let built_in = self.catalog.text_search_in(kind, Oid::PG_CATALOG, name)?;
-        self.visible_text_search(kind, name).filter(|found| *found != built_in)
-    }
-
     /// The object that the parts of a name mean. 3F000 and 42704 for what is missing.
     pub fn text_search_meant(&self, kind: TextSearchKind, parts: &[String]) -> Result<Oid> {
         let found = match parts {

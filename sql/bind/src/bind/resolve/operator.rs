@@ -1,6 +1,7 @@
 //! User-defined operators. They compete with the built-in ones of their name, and the winner becomes a call of its function.
 
 use super::Candidate;
+use super::routine::Ranked;
 use crate::bind::Binder;
 use crate::bind::coerce::place;
 use crate::bind::stored::Naming;
@@ -18,33 +19,20 @@ impl<'a> Binder<'a> {
         recorded.filter_map(|(_, oid)| catalog.operator(*oid)).collect()
     }
 
-    /// The user-defined operators that a name may mean, each with whether it hides a built-in one of the same operands.
-    fn visible_operators(&self, name: &str) -> Result<Vec<(&'a OperatorDescriptor, bool)>> {
-        // A session traces a new definition to record its bindings. Any other stored text has them all.
-        let is_new = matches!(self.names, Naming::Traced(..)) && self.session.database != Oid::NONE;
-        let recorded = self.recorded_operators(name);
-        if self.is_stored() && (!is_new || !recorded.is_empty() && self.stored_query().is_some()) {
-            return Ok(recorded.into_iter().map(|operator| (operator, true)).collect());
+    /// The user-defined operators that a name may mean. Those that a definition has recorded come before all others.
+    fn visible_operators(&self, name: &str) -> Result<Vec<Ranked<&'a OperatorDescriptor>>> {
+        if !self.is_new() {
+            return Ok(self.recorded_operators(name).into_iter().map(|operator| (0, operator)).collect());
         }
-        let mut found: Vec<_> = recorded.into_iter().map(|operator| (operator, true)).collect();
         let (schemas, symbol) = match name.rsplit_once('.') {
             Some((schema, symbol)) => {
                 self.require_usage(schema)?;
                 (self.schema_named(schema).into_iter().collect(), symbol)
             }
-            None => (self.operator_path(), name),
+            None => (self.routine_path(), name),
         };
-        let builtin = schemas.iter().position(|schema| *schema == Oid::PG_CATALOG).unwrap_or(schemas.len());
-        for (at, schema) in schemas.into_iter().enumerate() {
-            let inside = self.catalog.operators_named(symbol).filter(|operator| operator.schema == schema);
-            found.extend(inside.map(|operator| (operator, at < builtin)));
-        }
-        Ok(found)
-    }
-
-    fn operator_path(&self) -> Vec<Oid> {
-        let implicit = (!self.search_path.contains(&Oid::PG_CATALOG)).then_some(Oid::PG_CATALOG);
-        implicit.into_iter().chain(self.search_path.iter().copied()).collect()
+        let rank = |operator: &OperatorDescriptor| schemas.iter().position(|it| *it == operator.schema);
+        Ok(self.catalog.operators_named(symbol).filter_map(|it| Some((rank(it)?, it))).collect())
     }
 
     /// The user-defined operator that a name means for one or two operands; `None`: a built-in one, or none. An operand has a
@@ -56,7 +44,7 @@ impl<'a> Binder<'a> {
         at: Offset,
     ) -> Result<Option<&'a OperatorDescriptor>> {
         let mut users = self.visible_operators(name).map_err(|error| place(error, at))?;
-        users.retain(|(operator, _)| operator.operands().len() == operands.len());
+        users.retain(|(_, operator)| operator.operands().len() == operands.len());
         if users.is_empty() {
             return Ok(None);
         }
@@ -66,27 +54,24 @@ impl<'a> Binder<'a> {
         let is_over_domain = |operator: &OperatorDescriptor| operator.operands() != bases(operator);
         let declared =
             super::with_unknown_as_other(operands.iter().map(|(ty, domain)| domain.unwrap_or(*ty)).collect());
-        if let Some((exact, _)) = users.iter().find(|(it, _)| is_over_domain(it) && it.operands() == declared)
+        users.sort_by_key(|(rank, _)| *rank);
+        if let Some((_, exact)) = users.iter().find(|(_, it)| is_over_domain(it) && it.operands() == declared)
         {
             return Ok(Some(exact));
         }
-        let candidate = |it: &'a OperatorDescriptor| Candidate {
-            row: Some(it),
-            args: bases(it),
-            variadic: 0,
-            defaulted: 0,
+        let user = |(rank, it): Ranked<&'a OperatorDescriptor>| {
+            let candidate = Candidate { row: Some(it), args: bases(it), variadic: 0, defaulted: 0 };
+            (if is_over_domain(it) { usize::MAX } else { rank }, candidate)
         };
-        users.sort_by_key(|(operator, _)| is_over_domain(operator));
-        let (first, last): (Vec<_>, Vec<_>) =
-            users.into_iter().partition(|(it, hides)| *hides && !is_over_domain(it));
-        let builtin = self.builtin_operators(name, operands.len()).into_iter().map(|it| it.of(|_| None));
+        let path = if self.is_new() { self.routine_path() } else { vec![] };
+        let builtin = self.builtin_operators(name, operands.len()).into_iter().map(|it| {
+            let schema = self.catalog.schema_by_extension(it.row.oid).unwrap_or(Oid::PG_CATALOG);
+            (path.iter().position(|own| *own == schema).unwrap_or(1), it.of(|_| None))
+        });
+        let mut ranked: Vec<_> = builtin.chain(users.into_iter().map(user)).collect();
+        ranked.sort_by_key(|(rank, _)| *rank);
         let mut candidates: Vec<Candidate<Option<&OperatorDescriptor>>> = vec![];
-        for one in first
-            .into_iter()
-            .map(|(it, _)| candidate(it))
-            .chain(builtin)
-            .chain(last.into_iter().map(|(it, _)| candidate(it)))
-        {
+        for (_, one) in ranked {
             if candidates.iter().all(|earlier| earlier.args != one.args) {
                 candidates.push(one);
             }

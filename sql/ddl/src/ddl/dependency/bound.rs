@@ -35,7 +35,9 @@ pub(super) fn holders(catalog: &CatalogSnapshot, of: Oid, test: impl Fn(&str) ->
 
 /// What names an object, its row type or its array type.
 pub(super) fn of_object(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, DependencyKind)) {
-    let names = |objects: &[(String, Oid)]| objects.iter().any(|(_, it)| catalog.defining_object(*it) == oid);
+    let names = |objects: &[(String, Oid)]| {
+        objects.iter().any(|(key, it)| catalog.defining_object(*it) == oid && !Bindings::is_inside(key))
+    };
     let views = referring_queries(catalog, oid)
         .filter(|(_, query)| names(&query.types))
         .map(|(view, _)| Object::Whole(view));

@@ -60,6 +60,7 @@ fn stored(
     if view::reads_temporary(cx, &stored) {
         return not_built("a temporary table");
     }
+    crate::bind::reject_role_literals(&stored.types)?;
     respell::fix_times(cx, &mut stored, Some(function));
     Ok((query, stored))
 }

@@ -2,7 +2,7 @@
 
 use super::invalid;
 use crate::access::ExecContext;
-use crate::bind::{Names, bind_stored_expr, output_type, system_column_number};
+use crate::bind::{Names, bind_stored_expr, output_type, system_column_number, time_literal};
 use crate::catalog::{
     AccessMethod, CatalogSnapshot, IndexColumn, OperatorFamilyDescriptor, PartitionKey, PartitionStrategy,
     TableDescriptor,
@@ -15,6 +15,7 @@ use crate::ddl::partition_tree::rejected;
 use crate::ddl::stored::{StoredText, granted_text};
 use crate::ddl::volatility::stored_may_change;
 use crate::functions::is_hashable;
+use crate::ir::rewrite;
 use crate::pgcatalog::expression::columns_read;
 use crate::pgcatalog::{class_for, class_of};
 use crate::registry::Registry;
@@ -152,6 +153,12 @@ fn expression(
     }
     if stored_may_change(cx, table, &text, &bound)? {
         return Err(invalid("functions in partition key expression must be marked IMMUTABLE"));
+    }
+    if rewrite::any(&bound, &|e| time_literal(e).is_some()) {
+        return Err(SqlError::not_built(
+            "a partition key whose function has a literal that depends on TimeZone or DateStyle",
+        )
+        .with_hint("Write dates and times in ISO format, with an offset."));
     }
     if read.is_empty() {
         return Err(invalid("cannot use constant expression as partition key"));

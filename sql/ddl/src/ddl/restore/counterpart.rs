@@ -1,10 +1,12 @@
 //! What a table of the backup needs and does not bring along: the object of the same name here, if it can represent it.
 
 use super::oids::Renumbering;
+use crate::bind::Names;
 use crate::catalog::{
     CatalogSnapshot, Descriptor, FunctionDescriptor, OperatorDescriptor, TextSearchKind, TypeDefinition,
-    schema_name,
+    UserCast, schema_name,
 };
+use crate::info::SessionInfo;
 use crate::oid::derived;
 use crate::privilege::Object;
 use crate::privilege::member::is_superuser;
@@ -46,6 +48,19 @@ impl Counterparts<'_> {
         };
         self.oids.add(oid, found);
         Ok(found)
+    }
+
+    /// Finds the cast between the counterparts of a cast's types.
+    pub(super) fn cast(&mut self, cast: &UserCast) -> Result<()> {
+        let types = [self.find(cast.source)?, self.find(cast.target)?];
+        let Some(found) = self.here.cast(types[0], types[1]) else {
+            let names = Names { catalog: self.here, session: &SessionInfo::neutral() };
+            let [from, to] = types.map(|ty| names.type_shown(ty));
+            let message = format!("the table needs the cast from {from} to {to}, which does not exist");
+            return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, message).with_hint(WHOLE_DATABASE));
+        };
+        self.oids.add(cast.oid, found.oid);
+        Ok(())
     }
 
     fn object(&mut self, oid: Oid) -> Result<Oid> {

@@ -6,7 +6,7 @@ use crate::catalog::stored_text::FUNCTION_OID_PREFIX;
 use crate::catalog::{
     Bindings, CheckConstraint, Column, DatabaseDescriptor, Descriptor, FunctionDescriptor, IndexColumn,
     IndexDescriptor, StoredQuery, StoredRowType, TableDescriptor, Trigger, TypeDefinition, TypeDescriptor,
-    UserCastMethod, role_key, role_of_key,
+    UserCastMethod, literal_key, role_key, role_of_key,
 };
 use crate::oid::derived;
 use crate::types::TypeRef;
@@ -17,6 +17,8 @@ use std::collections::{BTreeSet, HashMap};
 pub(super) struct Renumbering {
     oids: HashMap<Oid, Oid>,
     fields: FieldNumbers,
+    /// The schemas of `regnamespace` literals, where they differ from those of objects.
+    named_schemas: HashMap<Oid, Oid>,
 }
 
 /// The number here of an attribute, by row type and number in the backup.
@@ -29,6 +31,10 @@ impl Renumbering {
 
     pub(super) fn add_field(&mut self, then: (Oid, i16), here: i16) {
         self.fields.insert(then, here);
+    }
+
+    pub(super) fn add_named_schema(&mut self, then: Oid, here: Oid) {
+        self.named_schemas.insert(then, here);
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -44,7 +50,11 @@ impl Renumbering {
     }
 
     pub(super) fn apply(&self, object: &mut Descriptor) {
-        Visitor(&mut |oid| *oid = self.of(*oid), &self.fields, &mut |role| role).object(object);
+        let literal = &mut |ty, oid| match ty {
+            Oid::REGNAMESPACE => self.named_schemas.get(&oid).copied().unwrap_or_else(|| self.of(oid)),
+            _ => oid,
+        };
+        Visitor(&mut |oid| *oid = self.of(*oid), &self.fields, literal).object(object);
     }
 }
 
@@ -55,18 +65,19 @@ pub(super) fn mentioned(objects: &[Descriptor]) -> BTreeSet<Oid> {
         all.insert(*oid);
     };
     objects.iter().for_each(|object| {
-        Visitor(&mut note, &FieldNumbers::new(), &mut |role| role).object(&mut object.clone())
+        Visitor(&mut note, &FieldNumbers::new(), &mut |_, oid| oid).object(&mut object.clone())
     });
     all
 }
 
 /// Replaces the roles that the `regrole` literals of a definition are bound to.
 pub(super) fn map_role_literals(object: &mut Descriptor, map: &mut dyn FnMut(Oid) -> Oid) {
-    Visitor(&mut |_| {}, &FieldNumbers::new(), map).object(object);
+    let literal = &mut |ty, oid| if ty == Oid::REGROLE { map(oid) } else { oid };
+    Visitor(&mut |_| {}, &FieldNumbers::new(), literal).object(object);
 }
 
-/// Its parts change OIDs, the numbers of fields, and the roles of literals.
-struct Visitor<'v>(&'v mut dyn FnMut(&mut Oid), &'v FieldNumbers, &'v mut dyn FnMut(Oid) -> Oid);
+/// Its parts change OIDs, the numbers of fields, and the objects of literals of the types `regrole` and `regnamespace`.
+struct Visitor<'v>(&'v mut dyn FnMut(&mut Oid), &'v FieldNumbers, &'v mut dyn FnMut(Oid, Oid) -> Oid);
 
 impl Visitor<'_> {
     fn all<'o>(&mut self, oids: impl IntoIterator<Item = &'o mut Oid>) {
@@ -244,7 +255,10 @@ impl Visitor<'_> {
     fn bindings(&mut self, objects: &mut [(String, Oid)]) {
         for (key, oid) in objects {
             match role_of_key(key) {
-                Some((role, literal)) => *key = role_key((self.2)(role), literal),
+                Some((role, literal)) => *key = role_key((self.2)(Oid::REGROLE, role), literal),
+                None if key.starts_with(&literal_key(Oid::REGNAMESPACE, "")) => {
+                    *oid = (self.2)(Oid::REGNAMESPACE, *oid);
+                }
                 None => self.all([oid]),
             }
         }

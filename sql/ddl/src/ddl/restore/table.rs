@@ -190,9 +190,14 @@ async fn renumbering(
     let mut oids = Renumbering::default();
     let mut others = Counterparts { then, here: cx.txn.catalog().snapshot(), owner, oids: &mut oids };
     let (own, mut fresh): (BTreeSet<Oid>, _) = (parts.iter().map(Descriptor::oid).collect(), vec![]);
+    for (name, oid) in then.schemas() {
+        others.oids.add_named_schema(oid, others.here.schema(name).unwrap_or(Oid::NONE));
+    }
     for oid in mentioned(parts) {
         if matches!(then.get(oid).map(|found| &**found), Some(Descriptor::Schema(_))) {
             others.oids.add(oid, schema);
+        } else if let Some(cast) = then.casts().iter().find(|cast| cast.oid == oid) {
+            others.cast(cast)?;
         } else if own.contains(&oid) || (oid >= Oid::FIRST_USER && !others.is_object(oid)) {
             fresh.push(oid);
         } else if !own.contains(&then.defining_object(oid)) {

@@ -2,7 +2,7 @@
 
 use super::signature::Signature;
 use super::{BoundSql, Typed};
-use crate::bind::body::program_of;
+use crate::bind::body::{as_read, program_of, with_escapes};
 use crate::catalog::{CatalogSnapshot, FunctionDescriptor};
 use crate::expr::{CallContext, Compiled};
 use crate::info::PlanCacheKey;
@@ -140,7 +140,7 @@ impl Routine {
         if let Some(routine) = cached {
             return Ok(routine);
         }
-        let program = program_of(function, Reading::ToRun)?;
+        let program = program_of(&*as_read(function, cx.session)?, Reading::ToRun)?;
         let signature = Signature::of(function, types, &program, cx.catalog)?;
         let routine = Routine::new(Arc::new(program), Arc::new(signature), cache_entry.number);
         let mut routines = cache_entry.routines.lock();
@@ -153,7 +153,7 @@ impl Routine {
 
     /// That of a DO.
     pub fn of_block(body: &str, cx: &CallContext<'_>) -> Result<Arc<Routine>> {
-        let (program, signature) = Signature::of_block(body)?;
+        let (program, signature) = Signature::of_block(&with_escapes(body, cx.session)?)?;
         Ok(Routine::new(Arc::new(program), Arc::new(signature), cache_entry(cx)?.number))
     }
 

@@ -69,7 +69,7 @@ impl RowCompiler<'_> {
         table: Option<&TableDescriptor>,
         ty: TypeRef,
     ) -> Result<Expr> {
-        let mut params = ParamTypes::declared(&[]);
+        let mut params = ParamTypes::declared(&[]).with_home(self.table.schema);
         let mut bind_cx = self.cx.bind_context(&mut params);
         let expr = bind_calling_text(&mut bind_cx, text, table, ty)?;
         self.require_calls(&expr)?;
