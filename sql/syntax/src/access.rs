@@ -117,6 +117,7 @@ pub struct MembershipChange {
     /// `REVOKE … OPTION FOR` turns one of them off.
     pub options: MembershipOptions,
     pub granted_by: Option<RoleName>,
+    pub cascade: bool,
     /// The command tag of the statement.
     pub tag: &'static str,
 }
@@ -246,13 +247,14 @@ fn grant(c: &mut Cursor<'_>) -> Result<AccessStatement> {
     let members = role_names(c)?;
     let options = if !revoke && c.take(&["with"]) { membership_options(c)? } else { revoked };
     let granted_by = granted_by(c)?;
-    c.cascade();
+    let cascade = c.cascade();
     Ok(AccessStatement::Membership(MembershipChange {
         revoke,
         roles: items.into_iter().map(|item| item.word).collect(),
         members,
         options,
         granted_by,
+        cascade,
         tag: if revoke { "REVOKE ROLE" } else { "GRANT ROLE" },
     }))
 }

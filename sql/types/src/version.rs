@@ -33,6 +33,8 @@ pub struct Behavior {
     pub shows_large_object_defaults: bool,
     /// `pg_auth_members` shows INHERIT and SET.
     pub has_membership_options: bool,
+    /// CREATEROLE reaches only the roles on which its holder has the ADMIN option, and a role grant depends on its grantor.
+    pub has_role_administrators: bool,
     /// The `attgenerated` of a virtual column. `pg_dump` 15 would take `v` for a default.
     pub virtual_column_code: char,
     /// A deparsed query over a single relation qualifies its columns.
@@ -75,6 +77,7 @@ const V15: Behavior = Behavior {
     has_maintain_privilege: false,
     shows_large_object_defaults: false,
     has_membership_options: false,
+    has_role_administrators: false,
     virtual_column_code: 's',
     qualifies_all_columns: true,
     prints_at_local: false,
@@ -115,6 +118,7 @@ const V18: Behavior = Behavior {
     has_maintain_privilege: true,
     shows_large_object_defaults: true,
     has_membership_options: true,
+    has_role_administrators: true,
     virtual_column_code: 'v',
     qualifies_all_columns: false,
     prints_at_local: true,

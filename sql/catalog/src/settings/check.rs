@@ -8,8 +8,7 @@ use crate::types::{Datum, Encoding, Io, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 
 /// The values a setting may take here; anything else is rejected with 0A000.
-const ONLY: [(&str, &[&str]); 10] = [
-    ("createrole_self_grant", &[""]),
+const ONLY: [(&str, &[&str]); 9] = [
     ("scram_iterations", &["4096"]),
     ("default_with_oids", &["off"]),
     ("transform_null_equals", &["off"]),
@@ -42,6 +41,7 @@ pub(super) fn accept(definition: &Definition, text: &str) -> Result<String> {
         "TimeZone" => normal_time_zone(&value),
         "client_encoding" => encoding(&value),
         "application_name" => Ok(printable(&value)),
+        "createrole_self_grant" => grant_options(definition.name, value),
         _ => Ok(value),
     }
 }
@@ -51,6 +51,16 @@ fn invalid(name: &str, text: &str) -> SqlError {
         SqlState::INVALID_PARAMETER_VALUE,
         format!("invalid value for parameter \"{name}\": \"{text}\""),
     )
+}
+
+/// A list of the words `set` and `inherit`.
+fn grant_options(name: &str, text: String) -> Result<String> {
+    let words = super::split_identifiers(&text);
+    let words = words.ok_or_else(|| invalid(name, &text).with_detail("List syntax is invalid."))?;
+    match words.iter().find(|word| !["set", "inherit"].iter().any(|it| word.eq_ignore_ascii_case(it))) {
+        Some(word) => Err(invalid(name, &text).with_detail(format!("Unrecognized key word: \"{word}\"."))),
+        None => Ok(text),
+    }
 }
 
 /// Letters, digits and punctuation of ASCII; other bytes become `?` as PostgreSQL writes them.

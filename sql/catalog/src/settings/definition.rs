@@ -44,6 +44,7 @@ const ACTING: &[&str] = &[
     "client_connection_check_interval",
     "client_encoding",
     "client_min_messages",
+    "createrole_self_grant",
     "DateStyle",
     "deadlock_timeout",
     "default_table_access_method",

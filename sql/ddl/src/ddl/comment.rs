@@ -86,11 +86,7 @@ pub(super) async fn set(on: &CommentOn, text: Option<&String>, cx: &mut ExecCont
         }
     };
     if let Descriptor::Role(other) = &descriptor {
-        if other.superuser {
-            role::reject_superuser(cx, "must be superuser")?;
-        } else if !role::may_manage_roles(cx) {
-            return Err(role::denied("must have CREATEROLE privilege"));
-        }
+        role::authority::may_comment(other, cx)?;
         return change::replace(cx, descriptor).await;
     }
     let owner = drop::owner_of(&descriptor, cx.txn.catalog().snapshot());

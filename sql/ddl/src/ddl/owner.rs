@@ -189,6 +189,7 @@ pub(super) async fn drop_owned(names: &[RoleName], cascade: bool, cx: &mut ExecC
             change::replace(cx, without).await?;
         }
     }
+    role::membership::revoke_granted_by(&owners, cx).await?;
     large_object::drop_owned(&owners, cx).await
 }
 
@@ -261,7 +262,7 @@ pub(super) async fn reject_dependents(role: &RoleDescriptor, cx: &mut ExecContex
     const MAX_LINES: usize = 100;
     let view = cx.txn.view(cx.node);
     let catalog = cx.txn.catalog().shared().clone();
-    let mut lines = vec![];
+    let mut lines = role::membership::ties(role.oid, cx)?;
     for object in all(&catalog) {
         lines.extend(ties(&object, role.oid, &catalog, cx.info));
     }

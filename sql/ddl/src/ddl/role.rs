@@ -1,10 +1,15 @@
-//! CREATE ROLE, ALTER ROLE, DROP ROLE, membership. Passwords are stored as SCRAM-SHA-256 verifiers only.
+//! CREATE ROLE, ALTER ROLE and DROP ROLE. Passwords are stored as SCRAM-SHA-256 verifiers only.
+//!
+//! - `authority`: who may act on a role. `membership`: GRANT and REVOKE of roles.
+
+pub(super) mod authority;
+pub(super) mod membership;
 
 use super::{change, names, owner};
 use crate::access::ExecContext;
-use crate::catalog::{Descriptor, Membership, RoleDescriptor, is_md5_hash, is_newer_role};
-use crate::privilege::member::{self, DATABASE_OWNER};
-use crate::syntax::access::{MembershipChange, MembershipOptions, RoleName, RoleOption};
+use crate::catalog::{Descriptor, RoleDescriptor, is_md5_hash};
+use crate::privilege::member;
+use crate::syntax::access::{MembershipOptions, RoleName, RoleOption};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 
@@ -12,21 +17,7 @@ use crate::{Oid, Result, SqlError, SqlState};
 const VERIFIER_PREFIX: &str = "SCRAM-SHA-256$";
 
 pub(super) async fn create(name: &str, options: &[RoleOption], cx: &mut ExecContext<'_>) -> Result<()> {
-    for option in options {
-        match option {
-            RoleOption::Superuser(true) => reject_superuser(cx, "must be superuser to create superusers")?,
-            RoleOption::Replication(true) => {
-                reject_superuser(cx, "must be superuser to create replication users")?;
-            }
-            RoleOption::BypassRls(true) => {
-                reject_superuser(cx, "must be superuser to create bypassrls users")?;
-            }
-            _ => {}
-        }
-    }
-    if !may_manage_roles(cx) {
-        return Err(denied("permission denied to create role"));
-    }
+    authority::may_create(options, cx)?;
     reject_reserved(name)?;
     let mut role = RoleDescriptor {
         oid: cx.node.next_oid().await?,
@@ -39,33 +30,19 @@ pub(super) async fn create(name: &str, options: &[RoleOption], cx: &mut ExecCont
     let oid = role.oid;
     change::create(cx, Descriptor::Role(role)).await?;
     for option in options {
-        match option {
-            RoleOption::InRoles(roles) => {
-                for role in roles {
-                    let role = find(role, cx)?;
-                    may_administer(&role, cx)?;
-                    add_member(role.oid, oid, MembershipOptions::default(), cx.info.role, cx).await?;
-                }
-            }
-            RoleOption::Members(members) => add_members(oid, members, false, cx).await?,
-            RoleOption::Admins(members) => add_members(oid, members, true, cx).await?,
-            _ => {}
+        let RoleOption::InRoles(roles) = option else { continue };
+        for role in roles {
+            membership::join(oid, role, cx).await?;
         }
     }
-    Ok(())
-}
-
-async fn add_members(role: Oid, members: &[RoleName], admin: bool, cx: &mut ExecContext<'_>) -> Result<()> {
-    for member in members {
-        let member = resolve(member, cx)?;
-        add_member(
-            role,
-            member,
-            MembershipOptions { admin: admin.then_some(true), ..Default::default() },
-            cx.info.role,
-            cx,
-        )
-        .await?;
+    membership::add_creator(oid, cx).await?;
+    for option in options {
+        let (members, admin) = match option {
+            RoleOption::Members(members) => (members, None),
+            RoleOption::Admins(members) => (members, Some(true)),
+            _ => continue,
+        };
+        membership::add_members(oid, members, MembershipOptions { admin, ..Default::default() }, cx).await?;
     }
     Ok(())
 }
@@ -81,16 +58,7 @@ pub(super) async fn alter(name: &RoleName, options: &[RoleOption], cx: &mut Exec
     }
     let mut role = by_oid(resolve(name, cx)?, cx)?;
     reject_reserved_change(&role)?;
-    let is_own = role.oid == cx.info.role && options.iter().all(|o| matches!(o, RoleOption::Password(_)));
-    if role.superuser || options.iter().any(|o| matches!(o, RoleOption::Superuser(_))) {
-        reject_superuser(cx, "must be superuser to alter superuser roles or change superuser attribute")?;
-    } else if role.replication || options.iter().any(|o| matches!(o, RoleOption::Replication(_))) {
-        reject_superuser(cx, "must be superuser to alter replication roles or change replication attribute")?;
-    } else if options.iter().any(|o| matches!(o, RoleOption::BypassRls(_))) {
-        reject_superuser(cx, "must be superuser to change bypassrls attribute")?;
-    } else if !is_own && !may_manage_roles(cx) {
-        return Err(denied("permission denied"));
-    }
+    authority::may_alter(&role, options, cx)?;
     apply(&mut role, options, cx)?;
     let members = options.iter().filter_map(|option| match option {
         RoleOption::Members(members) => Some(members),
@@ -99,7 +67,7 @@ pub(super) async fn alter(name: &RoleName, options: &[RoleOption], cx: &mut Exec
     let members: Vec<RoleName> = members.flatten().cloned().collect();
     let oid = role.oid;
     change::replace(cx, Descriptor::Role(role)).await?;
-    add_members(oid, &members, false, cx).await
+    membership::add_members(oid, &members, MembershipOptions::default(), cx).await
 }
 
 pub(super) async fn rename(from: &str, to: &str, cx: &mut ExecContext<'_>) -> Result<()> {
@@ -110,11 +78,7 @@ pub(super) async fn rename(from: &str, to: &str, cx: &mut ExecContext<'_>) -> Re
     }
     reject_reserved(&role.name)?;
     reject_reserved(to)?;
-    if role.superuser {
-        reject_superuser(cx, "must be superuser to rename superusers")?;
-    } else if !may_manage_roles(cx) {
-        return Err(denied("permission denied to rename role"));
-    }
+    authority::may_rename(&role, cx)?;
     // The name is a part of the hash.
     if role.verifier.take_if(|stored| is_md5_hash(stored)).is_some() {
         cx.notice(SqlError::new(
@@ -179,11 +143,6 @@ pub(super) fn denied(message: &str) -> SqlError {
     SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message)
 }
 
-pub(super) fn may_manage_roles(cx: &ExecContext<'_>) -> bool {
-    let role = cx.txn.catalog().snapshot().role_by_oid(cx.info.role);
-    cx.info.superuser || role.is_some_and(|r| r.create_role)
-}
-
 pub(super) fn reject_superuser(cx: &ExecContext<'_>, message: &str) -> Result<()> {
     if cx.info.superuser { Ok(()) } else { Err(denied(message)) }
 }
@@ -241,106 +200,8 @@ pub(super) fn require_member(of: Oid, cx: &ExecContext<'_>) -> Result<()> {
     Err(denied(&format!("must be member of role \"{name}\"")))
 }
 
-/// GRANT role TO member, REVOKE role FROM member.
-pub(super) async fn membership(change: &MembershipChange, cx: &mut ExecContext<'_>) -> Result<&'static str> {
-    let grantor = change
-        .granted_by
-        .as_ref()
-        .filter(|_| !change.revoke)
-        .map_or(Ok(cx.info.role), |by| resolve(by, cx))?;
-    if grantor != cx.info.role {
-        reject_superuser(cx, "must be superuser to set grantor")?;
-    }
-    for name in &change.roles {
-        let role = find(name, cx)?;
-        may_administer(&role, cx)?;
-        for member in &change.members {
-            let member = resolve(member, cx)?;
-            match change.revoke {
-                true => remove_member(&role, member, change.options, cx).await?,
-                false => add_member(role.oid, member, change.options, grantor, cx).await?,
-            }
-        }
-    }
-    Ok(change.tag)
-}
-
-fn may_administer(role: &RoleDescriptor, cx: &ExecContext<'_>) -> Result<()> {
-    if role.superuser {
-        return reject_superuser(cx, "must be superuser to alter superusers");
-    }
-    let catalog = cx.txn.catalog().snapshot();
-    if may_manage_roles(cx) || member::is_admin(catalog, cx.info.role, role.oid) {
-        return Ok(());
-    }
-    Err(denied(&format!("must have admin option on role \"{}\"", role.name)))
-}
-
-async fn add_member(
-    role: Oid,
-    member: Oid,
-    options: MembershipOptions,
-    grantor: Oid,
-    cx: &mut ExecContext<'_>,
-) -> Result<()> {
-    let (role, mut joined) = (by_oid(role, cx)?, by_oid(member, cx)?);
-    if joined.oid == DATABASE_OWNER || is_newer_role(joined.oid) {
-        let message = format!("role \"{}\" cannot be a member of any role", joined.name);
-        return Err(SqlError::new(SqlState::INTERNAL_ERROR, message));
-    }
-    if role.oid == DATABASE_OWNER {
-        let message = format!("role \"{}\" cannot have explicit members", role.name);
-        return Err(SqlError::new(SqlState::INTERNAL_ERROR, message));
-    }
-    let catalog = cx.txn.catalog().snapshot();
-    if member::roles_of(catalog, role.oid, member::MembershipKind::Any).contains(&joined.oid) {
-        let message = format!("role \"{}\" is a member of role \"{}\"", role.name, joined.name);
-        return Err(SqlError::new(SqlState::INVALID_GRANT_OPERATION, message));
-    }
-    match joined.memberships.iter_mut().find(|m| m.role == role.oid) {
-        Some(known) if with_options(known, options) == *known => {
-            let message = format!("role \"{}\" is already a member of role \"{}\"", joined.name, role.name);
-            cx.notice(SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message));
-            return Ok(());
-        }
-        Some(known) => *known = Membership { grantor, ..with_options(known, options) },
-        None => joined.memberships.push(with_options(&Membership::new(role.oid, grantor), options)),
-    }
-    change::replace(cx, Descriptor::Role(joined)).await
-}
-
-fn with_options(grant: &Membership, options: MembershipOptions) -> Membership {
-    Membership {
-        admin: options.admin.unwrap_or(grant.admin),
-        inherit: options.inherit.or(grant.inherit),
-        no_set: options.set.map_or(grant.no_set, |set| !set),
-        ..grant.clone()
-    }
-}
-
-async fn remove_member(
-    role: &RoleDescriptor,
-    member: Oid,
-    options: MembershipOptions,
-    cx: &mut ExecContext<'_>,
-) -> Result<()> {
-    let mut left = by_oid(member, cx)?;
-    let Some(at) = left.memberships.iter().position(|m| m.role == role.oid) else {
-        let message = format!("role \"{}\" is not a member of role \"{}\"", left.name, role.name);
-        cx.warning(SqlError::new(SqlState::WARNING, message));
-        return Ok(());
-    };
-    match options != MembershipOptions::default() {
-        true => left.memberships[at] = with_options(&left.memberships[at], options),
-        false => drop(left.memberships.remove(at)),
-    }
-    change::replace(cx, Descriptor::Role(left)).await
-}
-
 pub(super) async fn drop_roles(names: &[RoleName], if_exists: bool, cx: &mut ExecContext<'_>) -> Result<()> {
-    if !may_manage_roles(cx) {
-        return Err(denied("permission denied to drop role"));
-    }
+    authority::may_drop_any(cx)?;
     for name in names {
         let RoleName::Named(name) = name else {
             let message = "cannot use special role specifier in DROP ROLE";
@@ -362,9 +223,7 @@ async fn drop_role(role: RoleDescriptor, cx: &mut ExecContext<'_>) -> Result<()>
     if role.oid == cx.info.session_role {
         return Err(in_use("session user cannot be dropped"));
     }
-    if role.superuser {
-        reject_superuser(cx, "must be superuser to drop superusers")?;
-    }
+    authority::may_drop(&role, cx)?;
     if role.oid < Oid::FIRST_USER {
         let message = format!("cannot drop role {} because it is required by the database system", role.name);
         return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message));

@@ -1,7 +1,8 @@
 //! ALTER ROLE … SET and ALTER DATABASE … SET: the defaults of new sessions. Sessions apply them without rechecking the
 //! privileges of the role that set them, so those are checked here. A function's SET clause is stored likewise.
 
-use super::role::{by_oid, denied, may_manage_roles, reject_reserved_change, reject_superuser, resolve};
+use super::role::authority::may_configure;
+use super::role::{by_oid, denied, reject_reserved_change, reject_superuser, resolve};
 use super::{change, names};
 use crate::access::ExecContext;
 use crate::catalog::{Descriptor, RoleDescriptor};
@@ -73,11 +74,7 @@ fn holder(of: &SettingOwner, cx: &ExecContext<'_>) -> Result<(Descriptor, Oid)> 
 fn role(name: &RoleName, cx: &ExecContext<'_>) -> Result<RoleDescriptor> {
     let role = by_oid(resolve(name, cx)?, cx)?;
     reject_reserved_change(&role)?;
-    if role.superuser {
-        reject_superuser(cx, "must be superuser to alter superusers")?;
-    } else if role.oid != cx.info.role && !may_manage_roles(cx) {
-        return Err(denied("permission denied"));
-    }
+    may_configure(&role, cx)?;
     Ok(role)
 }
 

@@ -72,7 +72,7 @@ async fn access_change(statement: &AccessStatement, cx: &mut ExecContext<'_>) ->
     use AccessStatement as S;
     match statement {
         S::Grant(change) => return grant::objects(change, cx).await,
-        S::Membership(change) => return role::membership(change, cx).await,
+        S::Membership(change) => return role::membership::run(change, cx).await,
         S::DefaultPrivileges { roles, schemas, change } => {
             return grant::defaults(roles, schemas, change, cx).await;
         }

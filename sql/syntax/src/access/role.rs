@@ -67,6 +67,7 @@ fn alter(c: &mut Cursor<'_>) -> Result<AccessStatement> {
             members,
             options: Default::default(),
             granted_by: None,
+            cascade: false,
             tag: "ALTER ROLE",
         };
         return Ok(AccessStatement::Membership(change));

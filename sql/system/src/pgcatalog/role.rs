@@ -4,8 +4,10 @@ use super::CatalogCx;
 use crate::catalog::builtin::Row;
 use crate::catalog::builtin::value::{flag, name, oid, oids, optional, texts};
 use crate::catalog::{Descriptor, Membership, NEWER_ROLES, RoleDescriptor};
+use crate::privilege::grantor::role_grants;
 use crate::types::Datum;
 use crate::{Oid, Result};
+use std::collections::{BTreeMap, HashMap};
 
 /// The roles of the catalog, by OID.
 fn own<'a>(cx: &CatalogCx<'a>) -> Vec<&'a RoleDescriptor> {
@@ -94,13 +96,18 @@ pub(super) fn groups(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
 }
 
 pub(super) fn members(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
+    // `pg_dumpall` 18 fails at a grantor without the ADMIN option.
+    let settled = cx.session.behavior().has_role_administrators.then(|| role_grants(cx.catalog));
+    let grantors: HashMap<(Oid, usize), Oid> = (settled.iter().flat_map(BTreeMap::values).flatten())
+        .map(|grant| ((grant.member, grant.position), grant.membership.grantor))
+        .collect();
     let row = |member: &RoleDescriptor, (at, m): (u32, &Membership)| {
         let (own, inherits) =
             (crate::oid::derived::member(member.oid, at), m.inherit.unwrap_or(member.inherit));
         vec![
             oid(m.role),
             oid(member.oid),
-            oid(m.grantor),
+            oid(grantors.get(&(member.oid, at as usize)).copied().unwrap_or(m.grantor)),
             flag(m.admin),
             oid(own),
             flag(inherits),
