@@ -29,6 +29,9 @@ impl Binder<'_> {
                 }
             };
             let query = &mut self.level().query;
+            if ranges.is_empty() && query.ranges.iter().any(|it| matches!(it.kind, FromKind::Virtual(_))) {
+                return Err(on_catalog(strength));
+            }
             ranges.into_iter().try_for_each(|range| lock(query, range, strength, wait))?;
             check_nullable(query)?;
         }
@@ -56,10 +59,11 @@ impl Binder<'_> {
         let rejected = match &self.level().query.ranges[range.0 as usize].kind {
             FromKind::Table(_)
             | FromKind::PartitionTree(_)
-            | FromKind::Virtual(_)
+            | FromKind::Virtual(PG_CLASS)
             | FromKind::Subquery { .. } => {
                 return Ok(range);
             }
+            FromKind::Virtual(_) => return Err(on_catalog(strength)),
             FromKind::Join { .. } => "a join",
             FromKind::Functions { .. } => "a function",
             FromKind::Values(_) => "VALUES",
@@ -67,6 +71,14 @@ impl Binder<'_> {
         };
         fail(SqlState::FEATURE_NOT_SUPPORTED, format!("{clause} cannot be applied to {rejected}"))
     }
+}
+
+/// Only the rows of `pg_class` can be locked. A program that relies on the lock of another row must not go on without it.
+fn on_catalog(strength: LockStrength) -> SqlError {
+    SqlError::not_built(format!(
+        "{} of a sequence or a system catalog other than pg_class",
+        strength.clause()
+    ))
 }
 
 /// A VALUES list has no table rows to lock.
