@@ -7,12 +7,16 @@ async fn an_exported_snapshot_is_read_by_others_until_its_transaction_ends() {
     let dir = tempfile::tempdir().unwrap();
     let server = start(options(dir.path())).await;
     let (first, second, writer) = (connect(&server).await, connect(&server).await, connect(&server).await);
-    writer.batch_execute("create table t (id int primary key); insert into t values (1), (2)").await.unwrap();
+    let tables =
+        "create table t (id int primary key); insert into t values (1), (2); create table u as table t";
+    writer.batch_execute(tables).await.unwrap();
     first.batch_execute("begin isolation level repeatable read").await.unwrap();
     let id = one(&first, "select pg_export_snapshot()").await;
     writer.batch_execute("insert into t values (3); create table later (a int)").await.unwrap();
     writer
-        .batch_execute("alter table t add column more int default 7; delete from t where id = 1")
+        .batch_execute(
+            "alter table t add column more int default 7; delete from t where id = 1; delete from u",
+        )
         .await
         .unwrap();
 
@@ -28,8 +32,14 @@ async fn an_exported_snapshot_is_read_by_others_until_its_transaction_ends() {
 
     // READ WRITE as any other transaction, with the conflicts of its snapshot.
     second.batch_execute(&import).await.unwrap();
-    let lost = query_rows(&second, "update t set id = 10 where id = 1").await.unwrap_err();
+    let lost = query_rows(&second, "update u set id = 10 where id = 1").await.unwrap_err();
     assert_eq!(lost, "40001 could not serialize access due to concurrent delete");
+    second.batch_execute("rollback").await.unwrap();
+
+    // A write does not move it to a newer schema, whose privileges would reach its old rows.
+    second.batch_execute(&import).await.unwrap();
+    let altered = query_rows(&second, "insert into t values (4)").await.unwrap_err();
+    assert_eq!(altered, "40001 could not serialize access due to a concurrent change of the table");
     second.batch_execute("rollback").await.unwrap();
 
     first.batch_execute("commit").await.unwrap();
@@ -177,6 +187,71 @@ async fn the_timestamp_of_one_query_is_not_that_of_the_next() {
     server.shutdown().await.unwrap();
 }
 
+/// Statements that give the role `reader` more, and a query that would then show it a deleted row.
+const WIDENINGS: [(&str, &str); 11] = [
+    ("grant select on closed to reader", "table closed"),
+    ("grant select (note) on partial to reader", "select note from partial"),
+    ("grant usage on schema hidden to reader", "table hidden.notes"),
+    ("alter table given owner to reader", "table given"),
+    ("create policy every on filtered using (true)", "table filtered"),
+    ("drop policy first on restricted", "table restricted"),
+    ("alter table unguarded disable row level security", "table unguarded"),
+    ("alter view invoked reset (security_invoker)", "table invoked"),
+    ("grant execute on function lent to reader", "select lent()"),
+    ("alter function plain security definer", "select plain()"),
+    (
+        "create function newer() returns setof text security definer as 'select note from base' language sql",
+        "select newer()",
+    ),
+];
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_new_right_shows_rows_that_were_deleted_before_it() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = start(options(dir.path())).await;
+    let (admin, reader) = (connect(&server).await, connect(&server).await);
+    let tables =
+        ["base", "closed", "partial", "hidden.notes", "given", "filtered", "restricted", "unguarded"];
+    let on_each = |sql: &str| tables.map(|table| sql.replace('%', table)).join(";");
+    let create =
+        on_each("create table % as values (1, 'kept'), (2, 'deleted'); alter table % rename column2 to note");
+    let setup = format!(
+        "create role reader; create schema hidden; {create}; create view invoked with (security_invoker) as table base;
+        grant select (column1) on partial to reader;
+        grant select on hidden.notes, filtered, restricted, unguarded, invoked to reader;
+        alter table filtered enable row level security; create policy first on filtered using (column1 = 1);
+        alter table unguarded enable row level security; alter table restricted enable row level security;
+        create policy every on restricted using (true);
+        create policy first on restricted as restrictive using (column1 = 1);
+        create function plain() returns setof text as 'select note from base' language sql;
+        create function lent() returns setof text security definer as 'select note from base' language sql;
+        revoke execute on function lent from public"
+    );
+    admin.batch_execute(&setup).await.unwrap();
+    let then = one(&admin, "select clock_timestamp() from pg_sleep(0.01)").await;
+    admin
+        .batch_execute(&format!("select pg_sleep(0.01); {}", on_each("delete from % where column1 = 2")))
+        .await
+        .unwrap();
+    reader.batch_execute("set session authorization reader").await.unwrap();
+    let past = async |query: &str| {
+        let rows = query_rows(&reader, &format!("begin as of system time '{then}'; {query}")).await;
+        reader.batch_execute("rollback").await.unwrap();
+        rows
+    };
+    assert_eq!(past("table filtered").await.unwrap(), ["1|kept"]);
+    for (widening, query) in WIDENINGS {
+        admin.batch_execute(widening).await.unwrap();
+        assert!(one(&reader, query).await.ends_with("kept"), "{widening}");
+        assert!(past(query).await.unwrap_err().starts_with("42501"), "{widening}");
+    }
+    assert_eq!(past("select count(column1) from partial").await.unwrap(), ["2"]);
+    admin.batch_execute("revoke all on partial from reader; drop table partial").await.unwrap();
+    assert!(past("select column1 from partial").await.unwrap_err().starts_with("42501"));
+    drop((admin, reader));
+    server.shutdown().await.unwrap();
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_grant_does_not_reach_what_was_removed_before_it() {
     let dir = tempfile::tempdir().unwrap();
@@ -203,15 +278,12 @@ async fn a_grant_does_not_reach_what_was_removed_before_it() {
         rows
     };
     for role in ["grantee", "joiner"] {
-        for query in
-            ["table t", "select t from t", "select id from t where pay > 0", "table gone", "table masked"]
-        {
+        for query in ["table t", "select t from t", "select id from t", "table gone", "table masked"] {
             assert!(read(role, query).await.unwrap_err().starts_with("42501"), "{role}: {query}");
             assert_eq!(read("staff", query).await.unwrap().len(), 1);
         }
         assert!(read(role, "copy t to stdout").await.unwrap_err().starts_with("42501"));
-        assert_eq!(read(role, "select id from t").await.unwrap(), ["1"]);
-        assert_eq!(read(role, "select attname from pg_stats where tablename = 't'").await.unwrap(), ["id"]);
+        assert!(read(role, "select attname from pg_stats where tablename = 't'").await.unwrap().is_empty());
     }
     drop(client);
     server.shutdown().await.unwrap();

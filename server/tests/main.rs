@@ -31,6 +31,7 @@ mod process;
 mod reference;
 mod restore;
 mod retries;
+mod revocation;
 mod role_grants;
 mod rows_read;
 mod saga_calls;

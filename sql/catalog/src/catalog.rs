@@ -13,8 +13,8 @@
 //! - `builtin`: the relations and rows that every database has; `changed_builtins`: what it has changed about them.
 //! - `publications`: the tables that they have, and replica identities.
 //! - `feature`: feature gates of the data directory.
-//! - `store`: the rows of the system tables, and the newest committed snapshot of each database; `history`: older ones,
-//!   which are read with current privileges (`as_of`).
+//! - `store`: the rows of the system tables, and the newest committed snapshot of each database; `history`: older ones.
+//! - `older`: the newest catalog for a transaction that keeps its snapshot; `as_of`: an old schema with the latest privileges and code.
 
 mod as_of;
 mod bindings;
@@ -30,6 +30,7 @@ pub mod keys;
 mod naming;
 mod newer;
 mod not_null;
+mod older;
 mod operator_families;
 mod overlay;
 mod partition_tree;
@@ -149,8 +150,8 @@ pub struct CatalogSnapshot {
     row_literals: OrderedSet<Oid>,
     /// What was compiled from its objects: shared by its clones and dropped by the first change.
     pub compiled: Arc<Memo<Oid>>,
-    /// Set if this is a historical catalog with the current privileges.
-    pub as_of: Option<Arc<as_of::AsOfCatalog>>,
+    /// Set if its privileges and code are newer than the snapshot of its transaction.
+    pub older: Option<older::OlderSnapshot>,
 }
 
 impl CatalogSnapshot {

@@ -14,6 +14,7 @@ use crate::expr::CallContext;
 use crate::expr::routine::{Calls, Env, Machine, Routine, Stop, shown_place};
 use crate::info::SessionInfo;
 use crate::info::effects::EffectsMark;
+use crate::privilege::member::is_superuser;
 use crate::resources::RowStore;
 use crate::syntax::plpgsql::program::{Command, Op, QuerySource, ReturnKind, Target};
 use crate::types::{Datum, TypeRef};
@@ -78,7 +79,7 @@ impl Body {
         routine: impl FnOnce(&CallContext<'_>) -> Result<Arc<Routine>>,
     ) -> Result<Body> {
         let catalog = cx.txn.catalog().shared().clone();
-        let session = cx.info.current(&catalog);
+        let session = current_session(cx.info, &catalog);
         let routine = routine(&CallContext::new(&session, &catalog))?;
         let mut machine = Machine::new(&routine, args);
         machine.join_profile(&routine, &CallContext::new(&session, &catalog), || None);
@@ -105,10 +106,20 @@ impl Body {
         if Arc::ptr_eq(catalog, &self.catalog) && self.session.is_current() {
             return Ok(());
         }
-        (self.session, self.catalog) = (self.session.current(catalog), catalog.clone());
+        (self.session, self.catalog) = (current_session(&self.session, catalog), catalog.clone());
         self.routine = self.routine.rebound(&CallContext::new(&self.session, catalog))?;
         Ok(())
     }
+}
+
+/// The session as the next statement of a body finds it. Its role may have ceased to be a superuser while the body ran.
+fn current_session(session: &Arc<SessionInfo>, catalog: &CatalogSnapshot) -> Arc<SessionInfo> {
+    let session = session.current(catalog);
+    // The server's own work runs as the first superuser, whatever attributes that role has.
+    if !session.superuser || session.role == Oid::BOOTSTRAP_ROLE || is_superuser(catalog, session.role) {
+        return session;
+    }
+    Arc::new(SessionInfo { superuser: false, ..SessionInfo::clone(&session) })
 }
 
 /// Runs a body to its end.

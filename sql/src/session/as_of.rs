@@ -1,5 +1,5 @@
 //! Historical reads (AS OF SYSTEM TIME) and imported snapshots (SET TRANSACTION SNAPSHOT): the transaction gets its snapshot
-//! from elsewhere, with the catalog of that timestamp. Current privileges apply.
+//! from elsewhere, with the schema of that timestamp. The latest privileges and code apply.
 //!
 //! A historical read starts in two steps, since planning cannot wait: `read_as_of` gives snapshot and catalog entries, and
 //! before the first row is read `seal_as_of` ensures that nothing commits at or below the timestamp any more.
@@ -120,11 +120,15 @@ impl Session {
                  or a failover.",
             )
         })?;
-        self.with_current_privileges(then)
+        self.with_latest_rights(then, ts)
     }
 
-    fn with_current_privileges(&self, then: Arc<CatalogSnapshot>) -> Result<Arc<CatalogSnapshot>> {
-        Ok(then.with_privileges_of(&*run::catalog(&self.node, self.info.database)?))
+    fn with_latest_rights(&self, then: Arc<CatalogSnapshot>, ts: Ts) -> Result<Arc<CatalogSnapshot>> {
+        let now = run::catalog(&self.node, self.info.database)?;
+        if (then.version, then.local_version) == (now.version, 0) {
+            return Ok(then);
+        }
+        Ok(Arc::new(then.with_rights_of(&now, &self.node.catalog.replaced_since(ts))))
     }
 
     pub(super) fn read_at(&mut self, ts: Ts, catalog: Arc<CatalogSnapshot>, modes: Modes) -> Result<()> {
@@ -199,7 +203,8 @@ impl Session {
             return rejected(SqlState::FEATURE_NOT_SUPPORTED, message);
         }
         if self.txn.phase == Phase::Block {
-            self.read_at(exported.view.ts(), self.with_current_privileges(exported.catalog)?, modes)?;
+            let ts = exported.view.ts();
+            self.read_at(ts, self.with_latest_rights(exported.catalog, ts)?, modes)?;
         }
         done("SET")
     }

@@ -23,7 +23,7 @@ use crate::shared::session_registry::SessionEntry;
 use crate::shared::stats::DatabaseCount;
 use crate::shared::{Phase, SessionHandle};
 use crate::types::now;
-use crate::{Oid, Result, SqlError};
+use crate::{Oid, Result};
 use std::sync::Arc;
 
 /// An estimate of a resting session and its connection, without prepared statements.
@@ -383,29 +383,24 @@ impl Session {
 
     /// Lets the next statement be analysed with the catalog entries that it will run with.
     pub(super) fn follow_catalog(&mut self) {
-        let published = self.node.catalog.last_published();
-        let is_behind =
-            self.txn.handle.as_ref().is_some_and(|handle| run::snapshot(handle).version.0 < published);
-        if is_behind && self.sees_newest() {
-            // It fails if the database was dropped, which `start_query` reports.
-            let _ = self.refresh_catalog();
+        if let Some(handle) = &mut self.txn.handle {
+            handle.follow_catalog(&self.node);
         }
     }
 
-    /// Gives the newest catalog to the transaction.
+    /// Gives the newest catalog to the transaction, with the newest storage of every table.
     pub(super) fn refresh_catalog(&mut self) -> Result<()> {
         self.newest_catalog()?;
         let keeps_snapshot = !self.sees_newest();
-        if let Some(handle) = &mut self.txn.handle {
-            if keeps_snapshot && handle.would_lose_rows(&self.catalog.1) {
-                return Err(SqlError::schema_changed().without_replanning());
-            }
-            handle.refresh_catalog(&self.catalog.1);
+        match &mut self.txn.handle {
+            Some(handle) if keeps_snapshot => handle.adopt_tables(&self.catalog.1)?,
+            Some(handle) => handle.refresh_catalog(&self.catalog.1),
+            None => {}
         }
         Ok(())
     }
 
-    /// Whether the next statement gets a snapshot of its own, and the current catalog with it.
+    /// Whether the next statement gets a snapshot of its own.
     pub(super) fn sees_newest(&self) -> bool {
         !self.txn.has_queried || !self.txn.modes.isolation.keeps_snapshot()
     }
@@ -415,6 +410,8 @@ impl Session {
         self.ensure_handle()?;
         if self.sees_newest() {
             self.refresh_catalog()?;
+        } else {
+            self.follow_catalog();
         }
         let keeps = self.txn.modes.isolation.keeps_snapshot() && self.txn.in_block();
         let handle = self.txn.handle.as_mut().expect("ensured above");

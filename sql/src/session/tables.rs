@@ -59,7 +59,7 @@ impl Session {
                 if !self.is_outdated(&plan) {
                     break;
                 }
-                self.refresh_catalog()?;
+                self.follow_catalog();
                 prepared = Arc::new(self.analyse(prepared.statement.clone(), prepared.declared.clone())?);
                 if prepared.runs()?.locks.tables == plan.locks.tables {
                     break;
@@ -70,7 +70,7 @@ impl Session {
     }
 
     fn is_outdated(&self, plan: &Plan) -> bool {
-        self.node.catalog.last_published() > plan.catalog.version.0 && self.sees_newest()
+        self.node.catalog.last_published() > plan.catalog.rights_version().0
     }
 
     /// Begins the query of a statement: it is admitted, its tables are locked, then it gets its snapshot. A plan that does not

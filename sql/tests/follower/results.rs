@@ -138,7 +138,8 @@ async fn the_follower_uses_the_catalog_of_the_statement() {
         admin.rows(change).await;
         assert_eq!(pair.there(&mut client, query).await, rows, "{change}");
     }
-    assert_eq!(pair.there(&mut old, "TABLE v").await, "6");
+    // A transaction whose snapshot is older than the catalog runs the latest view itself.
+    assert_eq!(old.rows("TABLE v").await, "7");
     client.rows("CREATE TEMP VIEW t AS SELECT a * 10 FROM u").await;
     assert_eq!(pair.there(&mut client, "TABLE t").await, "50");
 }

@@ -184,8 +184,9 @@ impl Scope {
 
 /// Whether other nodes can get a statement's snapshot, with its committed catalog.
 pub(super) fn can_close(view: &ReadView, catalog: &CatalogSnapshot, cx: &ExecContext<'_>) -> bool {
-    let is_historical =
-        view.ts() < catalog.version || (catalog.local_version != 0 && cx.txn.catalog().changes().is_empty());
+    let is_historical = view.ts() < catalog.version
+        || catalog.older.is_some()
+        || (catalog.local_version != 0 && cx.txn.catalog().changes().is_empty());
     // Such a read must not wait for leaders.
     let may_be_stale = cx.info.read_from != ReadFrom::Leader
         && cx.info.settings.get("phantom.max_staleness").is_none_or(|max| max != "0");

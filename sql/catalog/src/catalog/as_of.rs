@@ -1,75 +1,94 @@
-//! A historical catalog with the current privileges: a role does not regain a revoked privilege by reading an old snapshot.
+//! A historical catalog with the latest privileges and code: a role does not regain a revoked privilege, or a replaced function, by
+//! reading an old snapshot.
 
-use super::{CatalogSnapshot, Column, Descriptor};
+use super::older::OlderSnapshot;
+use super::{CatalogSnapshot, Column, Descriptor, FunctionDescriptor};
 use crate::Oid;
+use rustc_hash::FxHashMap;
 use std::sync::Arc;
 
-/// The two catalogs that a historical catalog combines.
-#[derive(Debug)]
-pub struct AsOfCatalog {
-    /// With the roles and privileges at that timestamp.
-    pub then: Arc<CatalogSnapshot>,
-    now: CatalogSnapshot,
-}
-
-impl AsOfCatalog {
-    /// Whether a column has been dropped since, alone or with its relation, or its view has another query now.
-    pub(crate) fn is_removed(&self, relation: Oid, column: i16) -> bool {
-        match self.now.get(relation).map(|now| &**now) {
-            Some(Descriptor::Table(now)) => now.columns.iter().any(|it| it.number == column && it.dropped),
-            Some(Descriptor::View(now)) => {
-                self.then.view(relation).is_some_and(|then| then.query.text != now.query.text)
-            }
-            Some(_) => false,
-            None => true,
-        }
-    }
-}
-
 impl CatalogSnapshot {
-    /// This catalog with the roles of `now`, and its owners, privileges and policies for the objects that are still there.
-    pub fn with_privileges_of(self: Arc<Self>, now: &CatalogSnapshot) -> Arc<CatalogSnapshot> {
-        if self.objects.ptr_eq(&now.objects) {
-            return self;
-        }
-        let mut mixed = CatalogSnapshot::clone(&self);
-        for then in self.objects() {
-            match (&**then, now.get(then.oid())) {
-                (Descriptor::Role(_) | Descriptor::Builtin(_), _) => mixed.remove(then.oid()),
-                (_, Some(current)) if Arc::ptr_eq(then, current) => {}
-                (_, current) => mixed.put(with_privileges(then, current.map(|current| &**current))),
+    /// The schema of this catalog's snapshot, with the roles, owners, privileges, policies, rules and functions of `now`.
+    /// `changed` has the descriptors that were replaced after the snapshot, newest first: a dropped object keeps the privileges
+    /// that it had last.
+    pub fn with_rights_of(
+        self: &Arc<Self>,
+        now: &Arc<CatalogSnapshot>,
+        changed: &[Arc<Descriptor>],
+    ) -> CatalogSnapshot {
+        let then = self.shared_at_snapshot();
+        let mut mixed = CatalogSnapshot::clone(&then);
+        let is_here = |it: &&Arc<Descriptor>| [Oid::NONE, now.database].contains(&it.database());
+        let last: FxHashMap<Oid, _> = changed.iter().rev().filter(is_here).map(|it| (it.oid(), it)).collect();
+        for old in then.objects() {
+            match now.get(old.oid()) {
+                Some(new) if Arc::ptr_eq(old, new) => {}
+                _ if is_always_latest(old) => mixed.remove(old.oid()),
+                Some(new) => mixed.put(with_latest_rights(Descriptor::clone(old), new)),
+                None => mixed.put(dropped(old, last.get(&old.oid()).copied().unwrap_or(old))),
             }
         }
-        for current in
-            now.objects().filter(|it| matches!(***it, Descriptor::Role(_) | Descriptor::Builtin(_)))
-        {
-            mixed.put(Descriptor::clone(current));
+        for new in now.objects() {
+            match &**new {
+                _ if mixed.get(new.oid()).is_some() => {}
+                Descriptor::Function(function) => mixed.add_function(function),
+                other if is_always_latest(other) => mixed.put(new.clone()),
+                _ => {}
+            }
         }
         mixed.local_version = super::overlay::next_version();
-        // A historical transaction can export its snapshot.
-        let then = self.as_of.as_ref().map_or(&self, |as_of| &as_of.then).clone();
-        mixed.as_of = Some(Arc::new(AsOfCatalog { then, now: now.clone() }));
-        Arc::new(mixed)
+        mixed.older = Some(OlderSnapshot { then, now: now.clone(), is_historical: true });
+        mixed
+    }
+
+    /// Adds a function that the latest policies and bodies may call. An earlier one with its signature stays for the definitions
+    /// that are bound to it, under a name of its own.
+    fn add_function(&mut self, new: &FunctionDescriptor) {
+        let earlier =
+            self.functions_named(new.schema, &new.name).find(|it| it.arg_types() == new.arg_types());
+        if let Some(mut earlier) = earlier.cloned() {
+            earlier.name = format!("function {}", earlier.oid);
+            self.put(Descriptor::Function(earlier));
+        }
+        self.put(Descriptor::Function(new.clone()));
     }
 }
 
-fn with_privileges(then: &Descriptor, now: Option<&Descriptor>) -> Descriptor {
-    let (mut then, mut now) = (then.clone(), now.cloned());
-    if let Some(now) = &mut now {
-        then.owner_mut().into_iter().zip(now.owner_mut()).for_each(|(then, now)| *then = *now);
-        then.acl_mut().into_iter().zip(now.acl_mut()).for_each(|(then, now)| *then = now.take());
+/// These objects are no part of the schema by which old rows are read.
+fn is_always_latest(object: &Descriptor) -> bool {
+    matches!(
+        object,
+        Descriptor::Role(_) | Descriptor::Builtin(_) | Descriptor::Rule(_) | Descriptor::EventTrigger(_)
+    )
+}
+
+/// An object that was dropped when its descriptor was `last`.
+fn dropped(old: &Descriptor, last: &Descriptor) -> Descriptor {
+    let mut object = with_latest_rights(old.clone(), last);
+    if let Descriptor::Function(function) = &mut object {
+        // Its owner no longer lends any privilege.
+        function.for_owner = false;
     }
+    object
+}
+
+/// An object with the owner, the privileges, the policies and the body that it has in `now`.
+pub(super) fn with_latest_rights(mut then: Descriptor, now: &Descriptor) -> Descriptor {
+    let mut now = now.clone();
+    then.owner_mut().into_iter().zip(now.owner_mut()).for_each(|(then, now)| *then = *now);
+    then.acl_mut().into_iter().zip(now.acl_mut()).for_each(|(then, now)| then.clone_from(now));
     match (&mut then, now) {
-        (Descriptor::Table(then), Some(Descriptor::Table(now))) => {
+        (Descriptor::Table(then), Descriptor::Table(now)) => {
             take_lists(&mut then.columns, now.columns);
             then.system_columns = now.system_columns;
             then.row_security = now.row_security;
         }
-        (Descriptor::View(then), Some(Descriptor::View(now))) => take_lists(&mut then.columns, now.columns),
-        // This body no longer runs with its owner's privileges.
-        (Descriptor::Function(then), now) => {
-            then.for_owner &=
-                matches!(now, Some(Descriptor::Function(now)) if now.for_owner && now.body == then.body);
+        (Descriptor::View(then), Descriptor::View(now)) => {
+            take_lists(&mut then.columns, now.columns);
+            (then.options, then.triggers) = (now.options, now.triggers);
+        }
+        (Descriptor::Function(then), Descriptor::Function(now)) => {
+            *then = FunctionDescriptor { name: then.name.clone(), schema: then.schema, ..now };
         }
         _ => {}
     }

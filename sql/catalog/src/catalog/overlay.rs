@@ -77,9 +77,8 @@ impl TxnCatalog {
     }
 
     pub fn put(&mut self, descriptor: Descriptor) {
-        let (snapshot, descriptor) = (Arc::make_mut(&mut self.snapshot), Arc::new(descriptor));
-        snapshot.put(descriptor.clone());
-        snapshot.local_version = next_version();
+        let descriptor = Arc::new(descriptor);
+        self.change(|catalog| catalog.put(descriptor.clone()));
         self.changes.push(Change::Put(descriptor));
     }
 
@@ -90,9 +89,20 @@ impl TxnCatalog {
 
     /// Removes an object of a database (`Oid::NONE`: a shared one).
     pub fn remove(&mut self, database: Oid, oid: Oid) {
-        let snapshot = Arc::make_mut(&mut self.snapshot);
-        snapshot.remove(oid);
-        snapshot.local_version = next_version();
+        self.change(|catalog| catalog.remove(oid));
         self.changes.push(Change::Remove { database, oid });
+    }
+
+    /// The system catalogs show the transaction's own changes, whatever its snapshot.
+    fn change(&mut self, change: impl Fn(&mut CatalogSnapshot)) {
+        let apply = |catalog: &mut CatalogSnapshot| {
+            change(catalog);
+            catalog.local_version = next_version();
+        };
+        let snapshot = Arc::make_mut(&mut self.snapshot);
+        apply(snapshot);
+        if let Some(older) = &mut snapshot.older {
+            apply(Arc::make_mut(&mut older.then));
+        }
     }
 }

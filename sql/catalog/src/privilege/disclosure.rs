@@ -6,7 +6,7 @@
 mod steps;
 
 use super::Object;
-use super::as_of::hides_column;
+use super::as_of::obstacle;
 use super::member::{READ_ALL_SETTINGS, READ_ALL_STATS, has_privileges_of, is_superuser};
 use super::need::WHOLE_ROW;
 use super::object::require_schema;
@@ -108,9 +108,8 @@ impl<'c> Viewer<'c> {
         let reads_column = |number: &i16| {
             table.column(*number).is_some_and(|column| reads(Object::column(table.owner, column)))
         };
-        let is_read = |number| columns.contains(&number) || columns.contains(&WHOLE_ROW);
         !is_subject(catalog, role, table)
-            && !hides_column(catalog, role, table.oid, is_read)
+            && obstacle(catalog, role, table.oid, &columns.iter().copied().collect()).is_none()
             && (reads(Object::table(table)) || columns.iter().all(reads_column))
     }
 

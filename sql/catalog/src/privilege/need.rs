@@ -5,6 +5,7 @@
 //! against its reader. The relations of a rule are checked against the owner of the rule's relation.
 
 use super::Object;
+use super::as_of;
 use super::builtin::{builtin_acl, require_builtin};
 use super::object::denied_relation;
 use crate::catalog::{BuiltinClass, CatalogSnapshot, Column, Descriptor, VirtualTable, virtual_table_by_oid};
@@ -112,7 +113,8 @@ impl<'q> Needs<'q> {
 
     fn check(&self) -> Result<()> {
         self.list.iter().try_for_each(|need| need.check(self.catalog))?;
-        self.check_functions()
+        self.check_functions()?;
+        self.list.iter().try_for_each(|need| need.check_rows(self.catalog))
     }
 
     fn add(&mut self, relation: Relation, privileges: Privileges) -> usize {
@@ -416,6 +418,12 @@ fn is_restricted(catalog: &CatalogSnapshot, function: Oid) -> bool {
 /// 42501 unless a role may call a function. A built-in function with an ACL is restricted to its grantees.
 pub fn require_execute(catalog: &CatalogSnapshot, role: Oid, function: Oid) -> Result<()> {
     if let Some(function) = catalog.function(function) {
+        if as_of::lends_more(catalog, role, function) {
+            let message = format!("permission denied for function {}", function.name);
+            return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message).with_detail(
+                "The role could not call this SECURITY DEFINER body at the time of the snapshot.",
+            ));
+        }
         let granted = Object::function(function).require(catalog, role, Privileges::EXECUTE, &function.name);
         let Some(aggregate) = &function.aggregate else { return granted };
         let message = || format!("permission denied for aggregate {}", function.name);
@@ -439,9 +447,10 @@ impl Need {
             Relation::Own(descriptor) => descriptor,
         };
         let Some(object) = Object::of(descriptor) else { return Ok(()) };
-        let is_read = |column| self.read.contains(&column) || self.read.contains(&WHOLE_ROW);
-        if super::as_of::hides_column(catalog, role, descriptor.oid(), is_read) {
-            return Err(denied_relation(descriptor).with_detail("The query reads a column that has been dropped or redefined, and the role could not read it at that time."));
+        if self.privileges.contains(Privileges::SELECT)
+            && let Some(reason) = as_of::obstacle(catalog, role, descriptor.oid(), &self.read)
+        {
+            return Err(denied_relation(descriptor).with_detail(reason));
         }
         let missing = self.privileges.without(object.effective_privileges(catalog, role).held);
         if missing.is_empty() {
@@ -463,11 +472,21 @@ impl Need {
         Err(denied_relation(descriptor))
     }
 
+    /// Fails with 40001 if the statement looks for rows of the snapshot that a rewrite has left behind.
+    fn check_rows(&self, catalog: &CatalogSnapshot) -> Result<()> {
+        let Relation::Own(relation) = &self.relation else { return Ok(()) };
+        let rewritten = catalog.rewritten_since_snapshot(relation.oid());
+        let Some(table) = rewritten.filter(|_| self.privileges != Privileges::INSERT) else { return Ok(()) };
+        let detail = format!("Table \"{}\" was rewritten after the transaction's snapshot.", table.name);
+        Err(SqlError::schema_changed().with_detail(detail))
+    }
+
     /// Most system catalogs are readable; none is writable.
     fn check_builtin(&self, catalog: &CatalogSnapshot, role: Oid, table: &VirtualTable) -> Result<()> {
         let kind = if table.kind == 'v' { ObjectKind::View } else { ObjectKind::Table };
         let object = Object { acl: Some(builtin_acl(catalog, table)), ..Object::builtin(kind) };
-        object.require(catalog, role, self.privileges, table.name)
+        object.require(catalog, role, self.privileges, table.name)?;
+        as_of::past_catalog(catalog, role).map_or(Ok(()), |then| self.check_builtin(then, role, table))
     }
 }
 

@@ -114,11 +114,12 @@ impl IndexCodec {
         let may_vary = |column: &InvertedColumn| matches!(&column.source, IndexSource::Expression(expr) if expr.may_vary());
         let may_have_orphans =
             index.uses_alterable_objects(catalog) || inverted.iter().flat_map(|it| &it.columns).any(may_vary);
+        let is_readable = !is_stale(index, table, catalog)? && catalog.is_index_readable(index);
         Ok(IndexCodec {
             oid: index.oid,
             name: index.name.clone(),
             unique: index.unique,
-            state: if is_stale(index, table, catalog)? { IndexState::WriteOnly } else { index.state },
+            state: if is_readable { IndexState::Public } else { IndexState::WriteOnly },
             constraint: index.constraint,
             deferral: index.deferral,
             exclusion,

@@ -56,7 +56,7 @@ impl VectorIndex {
         Ok(Some(VectorIndex {
             oid: index.oid,
             name: index.name.clone(),
-            is_valid: index.is_valid(),
+            is_valid: catalog.is_index_readable(index),
             metric: match distance {
                 VectorDistance::L2 => Metric::L2,
                 VectorDistance::InnerProduct => Metric::InnerProduct,

@@ -2,7 +2,7 @@
 //! SQL reads as tables of one row.
 
 use super::{large_object, sequence, slot_views};
-use crate::catalog::{CatalogSnapshot, virtual_table_by_oid};
+use crate::catalog::{CatalogSnapshot, VirtualTable, virtual_table_by_oid};
 use crate::info::SessionInfo;
 use crate::node::SqlNode;
 use crate::pgcatalog::{CatalogCx, CatalogRows, KeyValues, SequenceStates};
@@ -29,6 +29,26 @@ const OBJECTS_PER_READ: usize = 4;
 pub struct CatalogReads {
     whole: OnceLock<Arc<CatalogRows>>,
     partial: AtomicUsize,
+}
+
+/// The views that list objects whatever the reader's privileges are.
+const OBJECT_VIEWS: [&str; 11] = [
+    "pg_group",
+    "pg_indexes",
+    "pg_matviews",
+    "pg_policies",
+    "pg_publication_tables",
+    "pg_roles",
+    "pg_rules",
+    "pg_shadow",
+    "pg_tables",
+    "pg_user",
+    "pg_views",
+];
+
+/// Whether a relation shows the objects of the transaction's snapshot. The others may check privileges, and use the latest ones.
+fn lists_objects(table: &VirtualTable) -> bool {
+    table.kind == 'r' || OBJECT_VIEWS.contains(&table.name)
 }
 
 impl CatalogSource<'_> {
@@ -73,7 +93,7 @@ impl CatalogSource<'_> {
             }
         }
         let cx = CatalogCx {
-            catalog: self.catalog,
+            catalog: if lists_objects(table) { self.catalog.at_snapshot() } else { self.catalog },
             session: self.info,
             sequences: &states,
             statistics: Some(&self.node.statistics),

@@ -1,7 +1,7 @@
 //! Switches to the newest catalog entries in the middle of a transaction.
 //!
-//! Under READ COMMITTED each statement gets them with its snapshot, also in a volatile function. A statement over a partition
-//! tree may need them while it runs: its rows may be in a child table that has come since.
+//! Each statement gets them when it begins, also in a volatile function. Under READ COMMITTED, a statement over a partition tree may
+//! need them while it runs: its rows may be in a child table that has come since.
 
 use super::ExecContext;
 use super::lock::{await_table_schema, lock_tables};
@@ -63,7 +63,7 @@ pub fn may_miss_child_tables(plan: &Plan, node: &SqlNode) -> bool {
 /// newer than the plan's.
 pub async fn learn_child_tables(plan: &Plan, cx: &mut ExecContext<'_>) -> Result<bool> {
     if cx.txn.options().isolation.keeps_snapshot() {
-        return Ok(false);
+        return Ok(follow_catalog(cx));
     }
     for table in &plan.locks.tables {
         await_table_schema(cx, table.object()).await?;
@@ -81,12 +81,9 @@ pub async fn lock_and_learn(plan: &Plan, cx: &mut ExecContext<'_>) -> Result<boo
     }
 }
 
-/// Gives a READ COMMITTED transaction the catalog entries that others have committed; `false`: there are none.
+/// Gives the transaction the catalog entries that others have committed; `false`: there are none.
 pub fn follow_catalog(cx: &mut ExecContext<'_>) -> bool {
-    let known = cx.txn.catalog().snapshot().version;
-    !cx.txn.options().isolation.keeps_snapshot()
-        && cx.node.catalog.last_published() > known.0
-        && newer_than(known, cx).is_some()
+    cx.txn.follow_catalog(cx.node)
 }
 
 /// The newest catalog, of which the caller knows that it is newer than `known`. A transaction that keeps its snapshot has
@@ -105,9 +102,5 @@ fn newer_than(known: Ts, cx: &mut ExecContext<'_>) -> Option<Arc<CatalogSnapshot
 
 /// Gives the transaction the newest catalog, under its own changes.
 pub fn renew(cx: &mut ExecContext<'_>) {
-    let own = cx.txn.catalog().snapshot();
-    if let Some(newest) = cx.node.catalog.snapshot(own.database).filter(|newest| newest.version > own.version)
-    {
-        cx.txn.catalog_mut().rebase(newest);
-    }
+    follow_catalog(cx);
 }

@@ -412,16 +412,54 @@ impl TxnHandle {
 
     /// Whether a newer catalog would show other rows at the same snapshot: those of a table that has been read are elsewhere,
     /// or a copy that was being filled has become the table.
-    pub fn would_lose_rows(&self, newer: &CatalogSnapshot) -> bool {
+    fn would_lose_rows(&self, newer: &CatalogSnapshot) -> bool {
         let known = self.catalog.shared();
         let read = self
             .locked
             .iter()
             .filter(|(_, mode, _)| *mode == TableMode::AccessShare)
             .map(|(table, ..)| *table);
-        read.chain(known.with_shadow_tables())
+        read.chain(known.at_snapshot().with_shadow_tables())
             .filter_map(|table| known.table(table).zip(newer.table(table)))
             .any(|(old, new)| old.storage_id != new.storage_id)
+    }
+
+    /// Gives the transaction the latest privileges and code: the newest catalog, as far as the rows of its snapshot allow.
+    /// `false`: it has them.
+    pub fn follow_catalog(&mut self, node: &SqlNode) -> bool {
+        let known = self.catalog.shared();
+        if node.catalog.last_published() <= known.rights_version().0 {
+            return false;
+        }
+        let newer = |newest: &Arc<CatalogSnapshot>| newest.version > known.rights_version();
+        let Some(newest) = node.catalog.snapshot(known.database).filter(newer) else { return false };
+        let next = match self.open.as_ref().filter(|_| self.has_lasting_snapshot()) {
+            None => newest,
+            Some(txn) => {
+                let changed = node.catalog.replaced_since(txn.statement_ts());
+                Arc::new(match self.reads_past {
+                    true => known.with_rights_of(&newest, &changed),
+                    false => known.followed_by(&newest, &changed),
+                })
+            }
+        };
+        self.catalog.rebase(next);
+        true
+    }
+
+    /// Gives a transaction that keeps its snapshot the tables of the newest catalog, which it needs to write to them. Fails with
+    /// 40001 if it would see other rows then, or if its snapshot is from elsewhere: that stays under the privileges of its time.
+    pub fn adopt_tables(&mut self, newest: &Arc<CatalogSnapshot>) -> Result<()> {
+        if self.reads_past || self.would_lose_rows(newest) {
+            return Err(SqlError::schema_changed().without_replanning());
+        }
+        if self.has_lasting_snapshot() {
+            let next = self.catalog.shared().replaced_by(newest);
+            self.catalog.rebase(Arc::new(next));
+        } else {
+            self.refresh_catalog(newest);
+        }
+        Ok(())
     }
 
     /// Replaces the catalog by a newer committed one, under the transaction's own changes.

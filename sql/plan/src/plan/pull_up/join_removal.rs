@@ -114,8 +114,10 @@ fn is_unique(kind: &FromKind, columns: &[i16], catalog: &CatalogSnapshot) -> boo
         _ => return false,
     };
     catalog.indexes_of(table).any(|index| {
-        let is_enforced =
-            index.unique && index.is_valid() && index.predicate.is_none() && !index.deferral.is_deferrable();
+        let is_enforced = index.unique
+            && catalog.is_index_readable(index)
+            && index.predicate.is_none()
+            && !index.deferral.is_deferrable();
         is_enforced && index.columns.iter().all(|own| own.expr.is_none() && columns.contains(&own.column))
     })
 }

@@ -4,7 +4,7 @@ use super::{bytes, missing, store};
 use crate::access::context::ExecContext;
 use crate::functions::args;
 use crate::pgcatalog::privilege;
-use crate::privilege::default;
+use crate::privilege::{as_of, default};
 use crate::registry::Registry;
 use crate::types::Datum;
 use crate::words::{ObjectKind, Privileges};
@@ -155,6 +155,12 @@ async fn readable(object: Oid, cx: &mut ExecContext<'_>) -> Result<ReadView> {
     let view = cx.txn.view(cx.node).pinned();
     let found = store::find(&view, cx.info.database, object).await?.ok_or_else(|| missing(object))?;
     require(&found, object, Privileges::SELECT, cx)?;
+    // Its privileges are in its row, of which an older snapshot shows an earlier version.
+    if cx.txn.options().isolation.keeps_snapshot()
+        && let Some(latest) = store::latest(cx, object).await?
+    {
+        require(&latest, object, Privileges::SELECT, cx)?;
+    }
     Ok(view)
 }
 
@@ -175,7 +181,8 @@ fn require(found: &LargeObject, object: Oid, wanted: Privileges, cx: &ExecContex
         return Ok(());
     }
     let catalog = cx.txn.catalog().snapshot();
-    found.as_object().require(catalog, cx.info.role, wanted, &object.to_string())
+    let mut catalogs = std::iter::once(catalog).chain(as_of::past_catalog(catalog, cx.info.role));
+    catalogs.try_for_each(|it| found.as_object().require(it, cx.info.role, wanted, &object.to_string()))
 }
 
 async fn open(object: Oid, mode: Mode, cx: &mut ExecContext<'_>) -> Result<i32> {

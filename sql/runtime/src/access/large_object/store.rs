@@ -126,6 +126,13 @@ pub async fn find(view: &ReadView, database: Oid, object: Oid) -> Result<Option<
     row.map(|row| LargeObject::decode(&row)).transpose()
 }
 
+/// The newest state of an object, whatever the snapshot.
+pub(super) async fn latest(cx: &mut ExecContext<'_>, object: Oid) -> Result<Option<LargeObject>> {
+    let key = object_key(cx.info.database, object);
+    let row = cx.txn.open(cx.node).get_latest(&key).await.map_err(txn_error)?;
+    row.map(|row| LargeObject::decode(&row)).transpose()
+}
+
 /// Reports 42501 for a user without the privileges of the owner.
 pub fn require_owner(found: &LargeObject, object: Oid, cx: &ExecContext<'_>) -> Result<()> {
     if has_privileges_of(cx.txn.catalog().snapshot(), cx.info.role, found.owner) {
