@@ -22,6 +22,7 @@
 //! - `modifying_cte`: data-modifying CTEs. `empty_input`: queries over their empty results.
 //!   `rewritten`: what rules make of a statement. `tables`: the tables a statement uses, and their locks.
 //! - `call`: a user-defined function, called by a statement of its own; `function_scan`: the same in FROM.
+//! - `waiting`: `nextval`, sleeps and advisory locks inside expressions.
 //! - `cursor`: queries whose rows know their places.
 //! - `cost_class`: what takes long though it touches few rows. `follower_safe`: what another node can run. `outline`: a plan in one line.
 //! - `footprint`: what a statement reads at its snapshot.
@@ -80,12 +81,13 @@ mod stable_calls;
 mod table_read;
 mod tables;
 mod terms;
+mod waiting;
 pub mod window;
 
 pub use crate::bind::conjuncts_of;
 pub use access::{Access, Edge, Inclusive, KeyItems, KeyList, RangeBound, TableRead};
 pub use body::Bodies;
-pub use call::{CallPlan, ProcedurePlan};
+pub use call::{CallPlan, ProcedureArgs, ProcedurePlan};
 pub use catalog_read::{CatalogKey, CatalogRead};
 pub use catalog_write::{CatalogChange, CatalogWrite};
 pub use choose::begins_in_batch;
@@ -137,13 +139,13 @@ pub use rewritten::RewrittenPlan;
 pub use sample::BlockSample;
 pub use select::SelectPlan;
 pub use select::plan_select;
-pub(crate) use select::sequence_calls;
 pub use size::{Contents, Estimator, ItemSizes, TableSize, rows_of, table_size};
 pub use stable_calls::{StableCall, StableCalls};
 pub use table_read::{Indexes, Reached, choose, has_volatile, reach, reach_as, reach_cheapest};
 pub use tables::locks_of;
 pub use tables::{Locks, TableUse};
 pub use terms::{BoundSearch, TermSearch};
+pub use waiting::{is_deferring, waits};
 
 use crate::catalog::CatalogSnapshot;
 use crate::expr::Compiled;

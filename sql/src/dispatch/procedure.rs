@@ -2,9 +2,10 @@
 
 use super::function::call_function;
 use crate::Result;
-use crate::access::{ExecContext, Progress, RowSink};
+use crate::access::{AllRows, ExecContext, Progress, RowSink};
+use crate::exec::query::{self, QueryState};
 use crate::expr::{CallContext, EvalContext};
-use crate::plan::{Plan, ProcedurePlan};
+use crate::plan::{Plan, ProcedureArgs, ProcedurePlan};
 use crate::types::Datum;
 
 pub(super) async fn run(
@@ -16,7 +17,16 @@ pub(super) async fn run(
 ) -> Result<Progress> {
     let info = cx.info.clone();
     let eval = EvalContext { call: CallContext::new(&info, &plan.catalog), params };
-    let args = call.args.iter().map(|arg| arg.eval(&eval, &[])).collect::<Result<Vec<_>>>()?;
+    let args = match &call.args {
+        ProcedureArgs::Compiled(args) => {
+            args.iter().map(|arg| arg.eval(&eval, &[])).collect::<Result<_>>()?
+        }
+        ProcedureArgs::Query(args) => {
+            let (mut state, mut rows) = (QueryState::default(), AllRows::default());
+            query::run(&mut state, (plan, &**args), params, cx, None, &mut rows).await?;
+            rows.0.concat()
+        }
+    };
     let result = call_function(call.procedure, &call.types, args, cx).await?.next().transpose()?;
     match (call.results.len(), result) {
         (0, _) => {}

@@ -50,7 +50,7 @@ pub use prepared::{Finisher, PreparedInfo, PreparedTransactions};
 pub use recorder::Recorder;
 pub use secret::mock_secret;
 pub use sequence::check_bounds;
-pub use sequence::{SequenceGeneration, SequenceState, Sequences};
+pub use sequence::{SequenceState, Sequences};
 pub use session_registry::{SessionHandle, Sessions};
 pub use signal::Signal;
 pub use stats::{StatementTimes, StatsCounters};

@@ -105,7 +105,7 @@ async fn numbers_taken_in_turn_on_three_nodes_ascend() {
         }
     }
 
-    // A call that is not reached leaves its session a fetched value.
+    // A call that is not reached leaves its session no value from before `setval`.
     for (floor, setter) in (1000_u64..).step_by(1000).zip(&clients) {
         for client in &clients {
             value(client, "SELECT coalesce(pg_backend_pid(), nextval('s'))").await;

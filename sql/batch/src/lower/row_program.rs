@@ -8,7 +8,7 @@ use crate::catalog::NEXTVAL;
 use crate::expr::compile;
 use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex, Rewrite, Subquery, SubqueryId, rewrite};
 use crate::leaf::PlanColumn;
-use crate::registry::Registry;
+use crate::plan::{has_subquery, is_deferring, waits};
 use crate::resources::error::from_df;
 use crate::row_program::{RowProgram, Step, is_true};
 use crate::types::{Datum, TypeRef};
@@ -19,9 +19,6 @@ use rustc_hash::FxHashMap;
 
 /// Ranges from here on represent slots.
 const FIRST_SLOT: u32 = 1 << 31;
-
-/// Prefixes of the functions that leave a wait or a write to their statement.
-const DEFERRING: [&str; 4] = ["pg_advisory_lock", "pg_advisory_xact_lock", "pg_sleep", "setval"];
 
 impl Lowerer {
     /// For each row in turn: drops it unless all `predicates` hold, then evaluates `values`. Columns take their places.
@@ -193,14 +190,5 @@ impl ProgramBuilder<'_> {
 
 /// Whether an expression needs more than a compiled expression can do.
 pub(super) fn may_wait(e: &Expr) -> bool {
-    rewrite::any(e, &|e| {
-        matches!(e.kind, ExprKind::Subquery(_) | ExprKind::Call { function: NEXTVAL, .. }) || is_deferring(e)
-    })
-}
-
-fn is_deferring(e: &Expr) -> bool {
-    let ExprKind::Call { function, .. } = e.kind else { return false };
-    Registry::get()
-        .proc(function)
-        .is_some_and(|row| DEFERRING.iter().any(|prefix| row.name.starts_with(prefix)))
+    has_subquery(e) || waits(e)
 }

@@ -20,7 +20,7 @@ use crate::ir::{
     Bound, Distinct, Expr, ExprKind, Offset, Properties, Query, Rewrite, Subquery, SubqueryId, SubqueryKind,
     can_substitute, rewrite,
 };
-use crate::privilege::Object;
+use crate::privilege::{Object, need};
 use crate::registry::{CastContext, Registry};
 use crate::syntax::{self, Body, only_value};
 use crate::types::scalar::is_reg;
@@ -91,7 +91,7 @@ impl Binder<'_> {
             return Ok(None);
         }
         let Some(query) = self.bound_body(function, args, at)? else { return Ok(None) };
-        if !self.can_inline(function, &query, args) {
+        if !self.can_inline(function, &query, args) || !self.may_read(&query) {
             return Ok(None);
         }
         let Some(body) = value_of(query).filter(|body| self.acts_as_call(function, body, args)) else {
@@ -222,6 +222,7 @@ impl Binder<'_> {
             args.iter().zip(uses_of(body, args.len())).any(loses_level),
             // A FULL JOIN cannot evaluate a subquery over both of its sides.
             runs_query && self.clause == Clause::JoinOn && reads_several_ranges(args),
+            runs_query && self.clause == Clause::Call,
         ];
         !obstacles.contains(&true)
     }
@@ -248,6 +249,13 @@ impl Binder<'_> {
             Privileges::EXECUTE,
             &function.name,
         )
+    }
+
+    /// Whether the role has the privileges of a body. A call needs them only if it runs, but the statement would need them anyway.
+    fn may_read(&self, body: &Query) -> bool {
+        self.session.role == Oid::NONE
+            || self.is_in_stored_expression()
+            || need::check_query(self.catalog, self.session.role, body).is_ok()
     }
 
     /// Whether the inlined body would run as often as the call, and see the same rows.

@@ -27,6 +27,7 @@ pub struct BoundCall {
 pub fn bind_call(cx: &mut BindContext<'_>, text: &str, call: &Function) -> Result<BoundCall> {
     let mut binder = Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, text);
     binder.push_level();
+    binder.clause = super::scope::Clause::Call;
     let bound = binder.procedure_call(call)?;
     cx.params.check()?;
     Ok(bound)

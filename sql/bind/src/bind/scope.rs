@@ -41,6 +41,7 @@ pub(super) enum Clause {
     MergeWhen,
     TriggerWhen,
     Execute,
+    Call,
 }
 
 impl Clause {
@@ -64,6 +65,7 @@ impl Clause {
             Clause::MergeWhen => "MERGE WHEN conditions",
             Clause::TriggerWhen => "trigger WHEN conditions",
             Clause::Execute => "EXECUTE parameters",
+            Clause::Call => "CALL arguments",
             Clause::Aggregate => return None,
         })
     }

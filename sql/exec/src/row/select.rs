@@ -1,10 +1,10 @@
 //! SELECT in the row executor: a cursor, a filter, a projection, straight into the sink.
 
+use super::select_list::select_list;
 use crate::access::instrument::Measured;
 use crate::access::lock::{prefetch_selected, prefetch_window, take_found};
 use crate::access::out_of_line::decode_if_passes;
 use crate::access::read::{Cursor, whole_key};
-use crate::access::sequence::fetch_for_row;
 use crate::access::{ExecContext, Progress, RowSink};
 use crate::expr::{CallContext, Compiled, EvalContext};
 use crate::plan::outline::listed;
@@ -159,12 +159,11 @@ async fn point(
             None => return none(),
         }
     }
-    fetch_for_row(cx, eval, &select.sequences).await?;
-    let mut output = output_of(select, eval, &values)?;
+    let mut output = Vec::with_capacity(select.targets.len());
+    select_list(select, cx, eval, &values, &mut output).await?;
     if select.shows_key {
         output.push(Datum::Bytes(Bytes::copy_from_slice(&key)));
     }
-    cx.info.settle().await?;
     send_one(&output, max_rows, sink)
 }
 
@@ -320,9 +319,7 @@ async fn constant_row(
 ) -> Result<Progress> {
     let passes = select.filter.as_ref().map_or(Ok(true), |f| f.passes(eval, &[]))?;
     if passes && running.skip == 0 && running.left != Some(0) && running.sent == 0 {
-        fetch_for_row(cx, eval, &select.sequences).await?;
-        project(&select.targets, eval, &[], &mut running.output)?;
-        cx.info.settle().await?;
+        select_list(select, cx, eval, &[], &mut running.output).await?;
         sink.row(&running.output)?;
         (running.sent, running.given.rows) = (1, 1);
     }
@@ -385,12 +382,10 @@ pub(super) async fn scan(
                 *skip -= 1;
                 continue;
             }
-            fetch_for_row(cx, eval, &select.sequences).await?;
-            project(&select.targets, eval, values, output)?;
+            select_list(select, cx, eval, values, output).await?;
             if select.shows_key {
                 output.push(Datum::Bytes(Bytes::copy_from_slice(key)));
             }
-            cx.info.settle().await?;
             sink.row(output)?;
             now += 1;
             *sent += 1;

@@ -22,7 +22,7 @@ pub async fn column_value(
         }
         ColumnSource::Expr(expr) => expr.eval(eval, row),
         ColumnSource::WithSequences { expr, sequences } => {
-            fetch_for_row(cx, eval, sequences).await?;
+            fetch_for_row(cx, eval, sequences, row).await?;
             expr.eval(eval, row)
         }
         ColumnSource::Steps(_) => {

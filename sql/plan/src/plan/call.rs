@@ -2,14 +2,14 @@
 //! them. And CALL, which runs a procedure.
 
 use super::select::{is_one_select, is_scalar};
-use super::{PlanContext, PlanKind};
+use super::{PlanContext, PlanKind, QueryPlan, has_subquery, waits};
 use crate::bind::{self, ParamTypes};
 use crate::catalog::FunctionColumn;
 use crate::expr::{Compiled, compile};
-use crate::ir::{Expr, ExprKind, OutputColumn, Query};
-use crate::privilege::Object;
+use crate::ir::{Expr, ExprKind, OutputColumn, Query, Target};
+use crate::privilege::{Object, need};
 use crate::words::Privileges;
-use crate::{Oid, Result, SqlError};
+use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast;
 
 /// A call with its arguments, of the function's own types.
@@ -35,10 +35,17 @@ impl CallPlan {
 pub struct ProcedurePlan {
     pub procedure: Oid,
     /// Of the types that it takes.
-    pub args: Vec<Compiled>,
+    pub args: ProcedureArgs,
     pub types: Vec<Oid>,
     /// Which of the statement's arguments are output arguments; `None`: there are none.
     pub results: Vec<Option<usize>>,
+}
+
+#[derive(Debug)]
+pub enum ProcedureArgs {
+    Compiled(Vec<Compiled>),
+    /// They have calls that run statements or wait, and are the one row of this query.
+    Query(Box<QueryPlan>),
 }
 
 /// Plans `CALL name(…)`; its columns are what the procedure returns.
@@ -59,10 +66,25 @@ pub(super) fn plan_procedure(
     let column =
         |c: &FunctionColumn| OutputColumn { name: c.name.clone(), ty: catalog.base_type(c.ty), origin: None };
     let columns: Vec<OutputColumn> = procedure.columns.iter().map(column).collect();
-    let args = bound.args.iter().map(|arg| compile(arg, &|_| None)).collect::<Result<_>>()?;
     let types = bind::call_types(&bound.args);
+    let args = if bound.args.iter().all(is_immediate) {
+        ProcedureArgs::Compiled(bound.args.iter().map(|arg| compile(arg, &|_| None)).collect::<Result<_>>()?)
+    } else if bound.args.iter().any(has_subquery) {
+        return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, "cannot use subquery in CALL argument"));
+    } else {
+        let query = Query { targets: bound.args.into_iter().map(Target::of).collect(), ..Query::default() };
+        if let Err(denied) = need::check_query(catalog, cx.info.role, &query) {
+            return Ok((PlanKind::Denied(denied), None));
+        }
+        ProcedureArgs::Query(Box::new(QueryPlan::new(query)))
+    };
     let plan = ProcedurePlan { procedure: procedure.oid, args, types, results: bound.results };
     Ok((PlanKind::Procedure(Box::new(plan)), (!columns.is_empty()).then_some(columns)))
+}
+
+/// Whether an argument needs no executor.
+fn is_immediate(arg: &Expr) -> bool {
+    is_scalar(arg) && !waits(arg)
 }
 
 /// The plan of a query that is such a call.
@@ -74,7 +96,7 @@ pub(super) fn lone_call(query: &Query) -> Result<Option<CallPlan>> {
         && query.limit.is_none()
         && query.offset.is_none()
         && is_one_select(query);
-    if !function.runs_statements() || !is_lone || !args.iter().all(is_scalar) {
+    if !function.runs_statements() || !is_lone || !args.iter().all(is_immediate) {
         return Ok(None);
     }
     let filter = query.filter.as_ref().map(|filter| compile(filter, &|_| None)).transpose()?;

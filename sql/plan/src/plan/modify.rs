@@ -44,7 +44,7 @@ pub use by_query::Around;
 use by_query::Elsewhere;
 pub(crate) use by_query::given;
 pub use by_query::{RowExprs, TargetQuery};
-use default::{constant_null, source_of};
+use default::constant_null;
 pub use default::{default_of, source_of_column};
 pub(super) use effects::Effect;
 pub use first::First;
@@ -522,9 +522,7 @@ impl RowCompiler<'_> {
             let mut expr = self.calling_tree(&check.expr, Some(self.table), TypeRef::of(Oid::BOOL))?;
             bind::virtuals::expand_row(&mut expr, self.table, catalog)?;
             unread::remove_read(&mut unread, &expr);
-            if bind::body::needs_session(catalog, &expr)
-                || !super::sequence_calls([&expr].into_iter())?.is_empty()
-            {
+            if bind::body::needs_session(catalog, &expr) || super::waits(&expr) {
                 self.default_calls.set(true);
                 calling_checks.push((check.name.clone(), self.row_exprs(vec![expr])?));
             } else {
@@ -739,7 +737,7 @@ impl RowCompiler<'_> {
                     computed.push(expr.clone());
                     return Ok(ColumnSource::Input(computed.len() - 1));
                 }
-                source_of(expr)
+                self.source_of(expr)
             })
             .collect()
     }

@@ -4,10 +4,13 @@ use super::QueryPlan;
 use super::access::{Access, TableRead};
 use super::null_test::for_each_null_tested;
 use super::table_read::{Order, Wanted, choose_if, has_volatile, slot_of};
+use super::waiting::{needs_steps, sequence_calls, waits};
 use crate::Result;
-use crate::catalog::{CatalogSnapshot, Descriptor, NEXTVAL};
+use crate::catalog::{CatalogSnapshot, Descriptor};
 use crate::expr::{Compiled, compile};
-use crate::ir::{Distinct, Expr, ExprKind, FromIndex, FromItem, FromKind, Query, Rewrite, RowLock, rewrite};
+use crate::ir::{
+    ColumnRef, Distinct, Expr, ExprKind, FromIndex, FromItem, FromKind, Query, Rewrite, RowLock,
+};
 use crate::table::TableCodec;
 
 /// A SELECT over one table, or over no table at all.
@@ -18,8 +21,8 @@ pub struct SelectPlan {
     /// Without a table: the WHERE clause.
     pub filter: Option<Compiled>,
     pub targets: Vec<Compiled>,
-    /// The arguments of the calls of `nextval` in the targets.
-    pub sequences: Box<[Compiled]>,
+    /// For each target, the sequences of its calls of `nextval`. `None`: no target has a call that the executor waits for.
+    pub sequences: Option<Vec<Box<[Compiled]>>>,
     pub limit: Option<Compiled>,
     pub offset: Option<Compiled>,
     /// One row by its key and plain expressions: it can be served from memory.
@@ -43,7 +46,10 @@ pub fn plan_select(query: &Query, catalog: &CatalogSnapshot) -> Result<Option<Se
     let visible = query.targets.iter().filter(|t| !t.junk).map(|t| &t.expr);
     let constant = |e: &Option<Expr>| e.as_ref().map(|e| compile(e, &|_| None)).transpose();
     let (limit, offset) = (constant(&query.limit)?, constant(&query.offset)?);
-    let sequences = sequence_calls(visible.clone())?;
+    let sequences = |slot_of: &dyn Fn(ColumnRef) -> Option<usize>| {
+        let of_each = || visible.clone().map(|e| sequence_calls(e, slot_of)).collect::<Result<Vec<_>>>();
+        visible.clone().any(waits).then(of_each).transpose()
+    };
     let is_volatile = query.targets.iter().map(|t| &t.expr).chain(&query.filter).any(has_volatile);
     let SelectSource::Table(range, descriptor) = source else {
         if !query.order_by.is_empty() {
@@ -52,8 +58,8 @@ pub fn plan_select(query: &Query, catalog: &CatalogSnapshot) -> Result<Option<Se
         return Ok(Some(SelectPlan {
             read: None,
             filter: constant(&query.filter)?,
+            sequences: sequences(&|_| None)?,
             targets: visible.map(|e| compile(e, &|_| None)).collect::<Result<_>>()?,
-            sequences,
             limit,
             offset,
             immediate: false,
@@ -80,6 +86,7 @@ pub fn plan_select(query: &Query, catalog: &CatalogSnapshot) -> Result<Option<Se
     else {
         return Ok(None);
     };
+    let sequences = sequences(&|c| slot_of(c, range, width))?;
     let targets = visible.map(|e| compile(e, &|c| slot_of(c, range, width))).collect::<Result<_>>()?;
     let lock = query.lock_on(range).copied();
     let one = matches!(read.access, Access::Key(_)) && limit.is_none() && offset.is_none();
@@ -125,21 +132,12 @@ fn fits(query: &Query) -> bool {
         && !needs_row_program(query)
 }
 
-/// Whether side effects are due where the row executor has none: it skips the select list under OFFSET, and fetches values
-/// only for a select list's `nextval` of a constant.
+/// Whether side effects are due where the row executor has none: it skips the select list under OFFSET, and waits only between
+/// two targets.
 fn needs_row_program(query: &Query) -> bool {
-    let calls_nextval = |e: &Expr, with: fn(&Expr) -> bool| {
-        rewrite::any(
-            e,
-            &|e| matches!(&e.kind, ExprKind::Call { function: NEXTVAL, args, .. } if args.iter().all(with)),
-        )
-    };
     let is_skipped = |e: &Expr| query.offset.is_some() && !e.properties(None).allows(Rewrite::Prefetch);
-    query.filter.iter().chain(&query.limit).chain(&query.offset).any(|e| calls_nextval(e, |_| true))
-        || query
-            .targets
-            .iter()
-            .any(|t| is_skipped(&t.expr) || calls_nextval(&t.expr, |arg| !is_constant(arg)))
+    query.filter.iter().chain(&query.limit).chain(&query.offset).any(waits)
+        || query.targets.iter().any(|target| is_skipped(&target.expr) || needs_steps(&target.expr))
 }
 
 /// Whether a query is one SELECT whose rows are not grouped, compared with each other or taken from WITH.
@@ -215,25 +213,4 @@ fn null_tested_columns<'e>(
     tested.iter().for_each(|at| other_uses[*at] -= 1);
     tested.retain(|at| other_uses[*at] == 0);
     tested
-}
-
-/// The arguments of the calls of `nextval` in expressions. Those that depend on a row are left out:
-/// such a call fails when it runs.
-pub(crate) fn sequence_calls<'e>(exprs: impl Iterator<Item = &'e Expr>) -> Result<Box<[Compiled]>> {
-    let mut arguments = vec![];
-    for expr in exprs {
-        expr.walk(&mut |e| match &e.kind {
-            ExprKind::Call { function, args, .. } if *function == NEXTVAL => {
-                arguments.extend(args.first().filter(|a| is_constant(a)));
-            }
-            _ => {}
-        });
-    }
-    arguments.into_iter().map(|argument| compile(argument, &|_| None)).collect()
-}
-
-fn is_constant(expr: &Expr) -> bool {
-    let mut constant = is_scalar(expr);
-    expr.walk(&mut |e| constant &= !matches!(e.kind, ExprKind::Column(_)));
-    constant
 }

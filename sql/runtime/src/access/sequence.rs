@@ -1,5 +1,5 @@
 //! Sequences inside expressions. A kernel cannot wait, so the executor fetches the values of
-//! `nextval` before it evaluates a row, and stores what `setval` set when the statement pauses or
+//! `nextval` before it evaluates an expression, and stores what `setval` set when the statement pauses or
 //! ends.
 
 use super::ExecContext;
@@ -50,12 +50,19 @@ pub async fn next_value(
     cx.txn.sequence_batches.next(cx.node, &sequence).await
 }
 
-/// Fetches what one row's calls need: `calls` holds the argument of each.
-pub async fn fetch_for_row(cx: &ExecContext<'_>, eval: &EvalContext<'_>, calls: &[Compiled]) -> Result<()> {
-    if calls.is_empty() {
-        return Ok(());
+/// Fetches what the calls of one expression need for a row: `calls` holds the sequence of each, or null if it is not reached.
+pub async fn fetch_for_row(
+    cx: &ExecContext<'_>,
+    eval: &EvalContext<'_>,
+    calls: &[Compiled],
+    row: &[Datum],
+) -> Result<()> {
+    let mut sequences = vec![];
+    for call in calls {
+        if let Datum::Oid(sequence) = call.eval(eval, row)? {
+            sequences.push(sequence);
+        }
     }
-    let sequences = named(calls, eval)?;
     for (at, sequence) in sequences.iter().enumerate() {
         if sequences[..at].contains(sequence) {
             continue;
@@ -74,41 +81,27 @@ async fn fetch_in_statement(
     sequence: Oid,
     wanted: usize,
 ) -> Result<()> {
-    let (descriptor, fetched) = prepare_call(cx.node, cx.info, catalog, sequence).await?;
-    let values = match wanted.saturating_sub(fetched) {
-        0 => return Ok(()),
+    let descriptor = prepare_call(cx.node, cx.info, catalog, sequence).await?;
+    let values = match wanted {
         1 if cx.node.peers.meta_leader().is_some() => {
             vec![cx.txn.sequence_batches.next(cx.node, &descriptor).await?]
         }
-        missing => cx.node.sequences.take(&cx.node.db, &descriptor, missing).await?,
+        _ => cx.node.sequences.take(&cx.node.db, &descriptor, wanted).await?,
     };
-    cx.info.sequences.add_fetched(sequence, values);
+    cx.info.sequences.set_fetched(sequence, values);
     Ok(())
 }
 
-/// Checks the privileges of `nextval` and takes its lock. Returns the sequence, and how many fetched values the session may still give.
+/// Checks the privileges of `nextval` and takes its lock.
 async fn prepare_call<'c>(
     node: &SqlNode,
     info: &SessionInfo,
     catalog: &'c CatalogSnapshot,
     sequence: Oid,
-) -> Result<(Cow<'c, SequenceDescriptor>, usize)> {
+) -> Result<Cow<'c, SequenceDescriptor>> {
     let known = sequence_of(catalog, sequence)?;
     require_sequence(catalog, info.role, known, Privileges::USAGE.with(Privileges::UPDATE))?;
-    let descriptor = lock(node, info, catalog, known).await?;
-    let fetched = info.sequences.fetched(sequence, node.sequences.generation(&descriptor));
-    Ok((descriptor, fetched))
-}
-
-/// The sequences that the arguments of calls name.
-pub fn named(calls: &[Compiled], eval: &EvalContext<'_>) -> Result<Vec<Oid>> {
-    let mut sequences = vec![];
-    for call in calls {
-        if let Datum::Oid(oid) = call.eval(eval, &[])? {
-            sequences.push(oid);
-        }
-    }
-    Ok(sequences)
+    lock(node, info, catalog, known).await
 }
 
 /// All sequences of a database.
@@ -119,7 +112,7 @@ pub fn all(catalog: &CatalogSnapshot) -> impl Iterator<Item = &SequenceDescripto
     })
 }
 
-/// Fetches the value for one call, unless the session has one. If none is reserved, about `expected` are, with one write.
+/// Fetches the value for one call. If none is reserved, about `expected` are, with one write.
 pub async fn fetch_one(
     node: &SqlNode,
     info: &SessionInfo,
@@ -127,14 +120,11 @@ pub async fn fetch_one(
     sequence: Oid,
     expected: i64,
 ) -> Result<()> {
-    let (descriptor, fetched) = prepare_call(node, info, catalog, sequence).await?;
-    if fetched > 0 {
-        return Ok(());
-    }
+    let descriptor = prepare_call(node, info, catalog, sequence).await?;
     if expected > 0 {
         node.sequences.reserve_ahead(&node.db, &descriptor, expected).await?;
     }
-    info.sequences.add_fetched(sequence, node.sequences.take(&node.db, &descriptor, 1).await?);
+    info.sequences.set_fetched(sequence, node.sequences.take(&node.db, &descriptor, 1).await?);
     Ok(())
 }
 

@@ -1,7 +1,7 @@
 //! The state of `currval` and `lastval`, and sequence values passed to and from expressions.
 
 use crate::Oid;
-use crate::shared::{SequenceGeneration, SequenceState};
+use crate::shared::SequenceState;
 use serde::{Deserialize, Serialize};
 
 /// The values that `nextval` gave to this session.
@@ -12,18 +12,12 @@ pub struct SessionSequences(parking_lot::Mutex<SequenceValues>);
 struct SequenceValues {
     by_sequence: std::collections::HashMap<Oid, i64>,
     last: Option<Oid>,
-    /// Values fetched for calls of `nextval` that are still to come. A call that was not reached leaves its value to the next.
-    fetched: std::collections::HashMap<Oid, Fetched>,
+    /// Values fetched for the calls of `nextval` in the expression that is evaluated next.
+    fetched: std::collections::HashMap<Oid, std::vec::IntoIter<i64>>,
     /// What `setval` requested and the statement has still to store.
     unstored: Vec<(Oid, SequenceState)>,
     /// The calls of `nextval` and `setval` so far.
     calls: u64,
-}
-
-#[derive(Debug, Default)]
-struct Fetched {
-    generation: SequenceGeneration,
-    values: std::collections::VecDeque<i64>,
 }
 
 /// What an idle session takes along to another node.
@@ -68,24 +62,14 @@ impl SessionSequences {
 
     /// `nextval` inside an expression: a value that was fetched for it. `None`: there is none left.
     pub fn give(&self, sequence: Oid) -> Option<i64> {
-        let value = self.0.lock().fetched.get_mut(&sequence)?.values.pop_front()?;
+        let value = self.0.lock().fetched.get_mut(&sequence)?.next()?;
         self.record(sequence, value);
         Some(value)
     }
 
-    /// How many values are fetched and not given yet. Those of another generation are dropped.
-    pub fn fetched(&self, sequence: Oid, generation: SequenceGeneration) -> usize {
-        let mut values = self.0.lock();
-        let fetched = values.fetched.entry(sequence).or_default();
-        if std::mem::replace(&mut fetched.generation, generation) != generation {
-            fetched.values.clear();
-        }
-        fetched.values.len()
-    }
-
-    /// They count as of the generation in the last call of `fetched`.
-    pub fn add_fetched(&self, sequence: Oid, values: Vec<i64>) {
-        self.0.lock().fetched.entry(sequence).or_default().values.extend(values);
+    /// Holds values for the next expression. Those that a failed one has left are dropped: other sessions may have later ones.
+    pub fn set_fetched(&self, sequence: Oid, values: Vec<i64>) {
+        self.0.lock().fetched.insert(sequence, values.into_iter());
     }
 
     /// `setval` inside an expression: `currval` sees the value at once, the statement stores it at its end.

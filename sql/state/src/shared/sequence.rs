@@ -78,25 +78,11 @@ pub struct Sequences {
     meta_leader: Option<Arc<dyn MetaLeader>>,
     /// What a gateway has of sequences with a cache.
     borrowed: Mutex<HashMap<Oid, Arc<Mutex<VecDeque<i64>>>>>,
-    /// How often a sequence was set, if ever.
-    resets: Mutex<HashMap<Oid, u64>>,
-}
-
-/// Values that a session has fetched ahead are valid while the generation of their sequence stays the same.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct SequenceGeneration {
-    state: Oid,
-    resets: u64,
 }
 
 impl Sequences {
     pub fn of_gateway(meta_leader: Arc<dyn MetaLeader>) -> Sequences {
         Sequences { meta_leader: Some(meta_leader), ..Sequences::default() }
-    }
-
-    pub fn generation(&self, sequence: &SequenceDescriptor) -> SequenceGeneration {
-        let state = sequence.state();
-        SequenceGeneration { state, resets: self.resets.lock().get(&state).copied().unwrap_or(0) }
     }
 
     /// The node that counts for a sequence, unless it is this one.
@@ -133,11 +119,9 @@ impl Sequences {
         }
     }
 
-    /// The sequence with this `SequenceDescriptor::state` has been set. Discards a gateway's cached values, and then those that
-    /// sessions have fetched: whoever sees the new generation takes its values from the new position.
+    /// The sequence with this `SequenceDescriptor::state` has been set. Discards a gateway's cached values.
     pub fn discard(&self, state: Oid) {
         self.borrowed.lock().remove(&state);
-        *self.resets.lock().entry(state).or_default() += 1;
     }
 
     /// For a gateway: `count` values, or those that are left of a sequence that ends.
@@ -277,7 +261,6 @@ impl Sequences {
     /// Forgets the node's values: the sequence was dropped.
     pub fn forget(&self, sequence: &SequenceDescriptor) {
         self.cached.lock().remove(&sequence.state());
-        self.resets.lock().remove(&sequence.state());
         if let Some(meta_leader) = self.counted_by(sequence) {
             self.borrowed.lock().remove(&sequence.state());
             meta_leader.forget_sequence(sequence);

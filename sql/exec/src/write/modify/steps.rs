@@ -31,8 +31,7 @@ impl ModifyExecutor<'_, '_> {
             StepWork::Value(expr) => expr.eval(&self.eval, slots),
             StepWork::Call(call) => self.call(call, slots).await,
             StepWork::NextValue { sequence, call } => {
-                let over_slots = EvalContext { params: slots, ..self.eval };
-                fetch_for_row(self.cx, &over_slots, std::slice::from_ref(sequence)).await?;
+                fetch_for_row(self.cx, &self.eval, std::slice::from_ref(sequence), slots).await?;
                 call.eval(&self.eval, slots)
             }
             StepWork::Identity(sequence) => {

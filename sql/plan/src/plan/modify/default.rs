@@ -6,7 +6,8 @@ use crate::bind::{ParamTypes, bind_assignment};
 use crate::catalog::{Column, NEXTVAL, TableDescriptor};
 use crate::expr::{Compiled, compile};
 use crate::ir::{CastKind, Expr, ExprKind, rewrite};
-use crate::plan::{PlanContext, sequence_calls};
+use crate::plan::PlanContext;
+use crate::plan::waiting::{is_deferring, needs_steps, sequence_calls};
 use crate::privilege::need::require_sequence;
 use crate::table::TableCodec;
 use crate::types::{Datum, TypeRef};
@@ -48,7 +49,24 @@ impl RowCompiler<'_> {
             }
             return Ok(ColumnSource::Sequence { sequence, ty: column.ty });
         }
-        if needs_session(&self.cx.catalog, &expr) { self.source_in_steps(expr) } else { source_of(&expr) }
+        if needs_session(&self.cx.catalog, &expr) {
+            self.source_in_steps(expr)
+        } else {
+            self.source_of(&expr)
+        }
+    }
+
+    /// An expression that reads no row and runs no statement.
+    pub(super) fn source_of(&self, expr: &Expr) -> Result<ColumnSource> {
+        if needs_steps(expr) || rewrite::any(expr, &is_deferring) {
+            return self.source_in_steps(expr.clone());
+        }
+        let (sequences, expr) = (sequence_calls(expr, &|_| None)?, compile(expr, &|_| None)?);
+        Ok(if sequences.is_empty() {
+            ColumnSource::Expr(expr)
+        } else {
+            ColumnSource::WithSequences { expr, sequences }
+        })
     }
 
     /// What a column's default says, else its domain's; null without one.
@@ -124,16 +142,6 @@ fn next_identity(sequence: Oid) -> Expr {
 pub(super) fn identity_sequence(expr: &Expr) -> Option<Oid> {
     let ExprKind::Call { function: NEXTVAL, args, .. } = &expr.kind else { return None };
     args.first().filter(|arg| arg.ty.oid == Oid::OID).and_then(regclass_of)
-}
-
-/// An expression without a row.
-pub(super) fn source_of(expr: &Expr) -> Result<ColumnSource> {
-    let (sequences, expr) = (sequence_calls(std::iter::once(expr))?, compile(expr, &|_| None)?);
-    Ok(if sequences.is_empty() {
-        ColumnSource::Expr(expr)
-    } else {
-        ColumnSource::WithSequences { expr, sequences }
-    })
 }
 
 pub(super) fn constant_null(ty: TypeRef) -> Result<Compiled> {

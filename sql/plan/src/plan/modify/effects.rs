@@ -48,12 +48,12 @@ impl Effect {
         })
     }
 
-    /// Of an expression and some of its subqueries, as far as these call user-defined functions.
+    /// Of an expression and some of its subqueries, as far as these have side effects.
     fn with_subqueries(expr: &Expr, catalog: &CatalogSnapshot, counts: fn(&Subquery) -> bool) -> Effect {
         Effect::highest(expr, &|e| match &e.kind {
             ExprKind::Subquery(it) if counts(it) => match Effect::of_query(&it.query, catalog) {
-                effect @ (Effect::Function | Effect::Statements) => effect,
-                _ => Effect::None,
+                Effect::None | Effect::Varies => Effect::None,
+                effect => effect,
             },
             _ => Effect::of_node(e, catalog),
         })
@@ -61,9 +61,7 @@ impl Effect {
 
     /// Of a value. An uncorrelated IN or ANY does not count: only a query keeps its rows from one comparison to the next.
     fn of_value(expr: &Expr, catalog: &CatalogSnapshot) -> Effect {
-        Effect::with_subqueries(expr, catalog, |it| {
-            is_correlated(it) || !matches!(it.kind, SubqueryKind::Quantified { .. })
-        })
+        Effect::with_subqueries(expr, catalog, |it| !is_list(it))
     }
 
     pub(in crate::plan) fn of_query(query: &Query, catalog: &CatalogSnapshot) -> Effect {
@@ -92,6 +90,11 @@ impl Effect {
     }
 }
 
+/// Whether a subquery is an uncorrelated IN or ANY.
+fn is_list(subquery: &Subquery) -> bool {
+    matches!(subquery.kind, SubqueryKind::Quantified { .. }) && !is_correlated(subquery)
+}
+
 fn is_correlated(subquery: &Subquery) -> bool {
     let mut found = false;
     subquery.query.for_each_query(0, &mut |query, depth| {
@@ -106,10 +109,11 @@ pub(super) fn has_side_effects(expr: &Expr, catalog: &CatalogSnapshot) -> bool {
     Effect::of_value(expr, catalog) >= Effect::Session
 }
 
-/// Whether a whole expression with this effect waits for its row. Its subqueries then run as one query a row, which is
-/// too slow for the order of built-in calls alone.
+/// Whether a whole expression with this effect waits for its row. Its subqueries then run as one query a row. For an uncorrelated
+/// IN, that is too slow for the order of built-in calls alone.
 fn waits_whole(expr: &Expr, effect: Effect) -> bool {
-    effect >= if has_subquery(expr) { Effect::Function } else { Effect::Session }
+    let has_list = rewrite::any(expr, &|e| matches!(&e.kind, ExprKind::Subquery(it) if is_list(it)));
+    effect >= if has_list { Effect::Function } else { Effect::Session }
 }
 
 /// Takes the conjuncts with side effects out of WHERE, unless they read other ranges than the first.

@@ -12,7 +12,6 @@ use crate::catalog::{CatalogSnapshot, NEXTVAL};
 use crate::expr::Compiled;
 use crate::ir::{BoolTest, Expr, ExprKind, FromColumn, Query, SubqueryId, SubqueryKind, Target, rewrite};
 use crate::plan::QueryPlan;
-use crate::plan::nested::parameter;
 use crate::plan::select::is_scalar;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -39,7 +38,7 @@ pub enum StepWork {
     Value(Compiled),
     /// One call, whose arguments are slots.
     Call(Compiled),
-    /// The same for `nextval`. `sequence` is its argument, and reads the slots as parameters.
+    /// The same for `nextval`. `sequence` is its argument.
     NextValue {
         sequence: Compiled,
         call: Compiled,
@@ -183,9 +182,8 @@ impl StepBuilder<'_> {
     fn work(&self, expr: &Expr) -> Result<StepWork> {
         let call = over_row(expr)?;
         let ExprKind::Call { function, args, .. } = &expr.kind else { return Ok(StepWork::Value(call)) };
-        if let (NEXTVAL, [Expr { kind: ExprKind::Column(slot), ty, .. }]) = (*function, &args[..]) {
-            let sequence = over_row(&Expr::new(parameter(slot.column as usize - 1)?, *ty))?;
-            return Ok(StepWork::NextValue { sequence, call });
+        if let (NEXTVAL, [sequence]) = (*function, &args[..]) {
+            return Ok(StepWork::NextValue { sequence: over_row(sequence)?, call });
         }
         let may_wait = function.runs_statements() || Effect::of_node(expr, self.catalog) >= Effect::Session;
         Ok(if may_wait { StepWork::Call(call) } else { StepWork::Value(call) })
