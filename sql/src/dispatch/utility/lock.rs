@@ -2,7 +2,9 @@
 
 use super::relation;
 use crate::access::{ExecContext, lock_relation, newest};
+use crate::bind::bind_view_neutrally;
 use crate::catalog::{CatalogSnapshot, Descriptor, TableDescriptor, ViewDescriptor};
+use crate::ir::FromKind;
 use crate::privilege::Object;
 use crate::privilege::object::denied;
 use crate::syntax::LockTable;
@@ -72,7 +74,11 @@ fn beneath(
             match &**relation {
                 Descriptor::View(inner) => open.extend(seen.insert(inner.oid).then_some(inner)),
                 Descriptor::Table(table) if table.is_base_table() => {
-                    all.extend(catalog.partition_tree(table.oid).into_iter().cloned());
+                    match catalog.heads_partition_tree(table) && reads_descendants(catalog, view, table.oid)?
+                    {
+                        true => all.extend(catalog.partition_tree(table.oid).into_iter().cloned()),
+                        false => all.push(table.clone()),
+                    }
                 }
                 _ => continue,
             }
@@ -80,6 +86,18 @@ fn beneath(
         }
     }
     Ok(all)
+}
+
+/// Whether a view names a table without ONLY.
+fn reads_descendants(catalog: &CatalogSnapshot, view: &ViewDescriptor, table: Oid) -> Result<bool> {
+    let mut found = false;
+    bind_view_neutrally(catalog, &view.query)?.for_each_query(0, &mut |query, _| {
+        found |= query
+            .ranges
+            .iter()
+            .any(|entry| matches!(&entry.kind, FromKind::PartitionTree(it) if it.oid() == table));
+    });
+    Ok(found)
 }
 
 /// 42501 for a role that has none of the privileges that a mode is for.
