@@ -27,9 +27,10 @@ pub fn prepare_cursor(
     bind::virtuals::expand_query(&mut query, &cx.catalog)?;
     let mut kind = plan_query(cx, query.clone(), Reader::Cursor)?;
     // A cursor may read its rows again, and must find them in the same order: it stays in the row executor.
-    if let PlanKind::Select(select) = &mut kind {
+    // It shows one key, also if an unused join with a second table has been removed.
+    if let (PlanKind::Select(select), [_]) = (&mut kind, &tables[..]) {
         (select.shows_key, select.otherwise) = (true, None);
-    } else if let PlanKind::PartitionTree(partition_tree) = &mut kind {
+    } else if let (PlanKind::PartitionTree(partition_tree), [_]) = (&mut kind, &tables[..]) {
         (partition_tree.model.shows_key, partition_tree.model.otherwise) = (true, None);
     } else {
         tables.iter().for_each(|(range, _)| add_key(&mut query, *range));
