@@ -14,6 +14,7 @@
 
 use super::aggregate::phases::in_one_phase;
 use super::lookup::LookupSides;
+use super::stepwise::with_driver_in_place;
 use super::wrap::{Plan, WrapExec, Wrapping};
 use crate::resources::cancellable;
 use datafusion::common::config::ConfigOptions;
@@ -71,6 +72,7 @@ pub(super) fn physical_rules() -> Vec<Arc<dyn PhysicalOptimizerRule + Send + Syn
         rules.iter().position(|rule| rule.name() == "EnsureRequirements").expect("DataFusion has this rule");
     rules.insert(sorts + 1, Arc::new(Rule("remove_ordering_barrier", without_barrier)));
     rules.insert(sorts, Arc::new(Rule("ordering_barrier", with_barriers)));
+    rules.insert(sorts, Arc::new(Rule("driver_sides", with_driver_in_place)));
     rules.insert(sorts, Arc::new(LookupSides));
     rules.insert(0, Arc::new(Rule("aggregate_in_one_phase", in_one_phase)));
     rules.into_iter().map(cancellable::physical).collect()

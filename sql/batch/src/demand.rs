@@ -2,13 +2,15 @@
 //!
 //! Its lazy operators (row programs, row locks) emit batches of one row, so that the operators above them alternate row by row
 //! and a LIMIT stops them. `Gather` makes larger batches again where many rows are sure to be wanted: below sorts, aggregates
-//! and joins, and for the client.
+//! and joins that are not `stepwise`, and for the client.
 
 use super::evaluate::Evaluate;
 use super::in_order::in_written_order;
 use super::leaf::adapt_df;
 use super::size::{BATCH_BYTES, long_bytes};
+use super::stepwise::driver;
 use super::unary::{Recipe, UnaryExec, Work};
+use super::window::is_streaming;
 use super::wrap::{Plan, WrapExec, Wrapping};
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::compute::BatchCoalescer;
@@ -50,7 +52,7 @@ impl Demand {
     }
 }
 
-fn is_lazy(plan: &Plan) -> bool {
+pub(super) fn is_lazy(plan: &Plan) -> bool {
     plan.downcast_ref::<UnaryExec>().is_some_and(|unary| unary.recipe.work.is_lazy())
         || plan.children().into_iter().any(is_lazy)
 }
@@ -67,7 +69,9 @@ pub(super) fn without_prefetch(plan: Plan) -> DfResult<Plan> {
         if !buffers_input(&node) {
             return Ok(Transformed::no(node));
         }
-        let children = node.children().into_iter().map(|child| gathered(child.clone(), None)).collect();
+        let whole =
+            |side: &Plan| if driver(side).is_some() { side.clone() } else { gathered(side.clone(), None) };
+        let children = node.children().into_iter().map(whole).collect();
         node.replace_children(children, ReplaceChildrenOptions::new(ChildrenPropertiesMode::Keep))
             .map(Transformed::yes)
     });
@@ -81,7 +85,9 @@ fn buffers_input(node: &Plan) -> bool {
         || node.is::<NestedLoopJoinExec>()
         || node.is::<CrossJoinExec>()
         || node.name() == "RecursiveExec"
-        || node.downcast_ref::<UnaryExec>().is_some_and(|unary| matches!(*unary.recipe.work, Work::Window(_)))
+        || node
+            .downcast_ref::<UnaryExec>()
+            .is_some_and(|unary| matches!(&*unary.recipe.work, Work::Window(calls) if !is_streaming(calls)))
 }
 
 /// The rows of a lazy plan in batches: as `demand` requests them, or all of them.
@@ -97,6 +103,7 @@ fn producer(plan: &Plan) -> Option<Arc<Recipe>> {
     }
     let is_transparent = match plan.downcast_ref::<UnaryExec>() {
         Some(unary) if unary.recipe.work.is_lazy() => return Some(unary.recipe.clone()),
+        Some(unary) if let Work::Window(calls) = &*unary.recipe.work => is_streaming(calls),
         Some(unary) => matches!(*unary.recipe.work, Work::Barrier | Work::KeepOrder | Work::Number),
         None => matches!(plan.name(), "ProjectionExec" | "CooperativeExec"),
     };

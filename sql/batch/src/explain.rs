@@ -26,7 +26,7 @@ use super::recursive::RecursiveExec;
 use super::scan::{COUNTS, ScanExec};
 use super::sort::ExternalSort;
 use super::spill::Spill;
-use super::unary::UnaryExec;
+use super::unary::{UnaryExec, Work};
 use super::wrap::{self, WrapExec};
 use crate::Result;
 use crate::access::{ExecContext, child_tables};
@@ -427,6 +427,7 @@ fn passed_over(plan: &Arc<dyn ExecutionPlan>) -> Option<&Arc<dyn ExecutionPlan>>
         || plan.is::<CoalescePartitionsExec>()
         || plan.is::<RepartitionExec>()
         || plan.is::<SortPreservingMergeExec>()
+        || plan.downcast_ref::<UnaryExec>().is_some_and(|unary| matches!(*unary.recipe.work, Work::Driver))
         || matches!(
             plan.name(),
             "BroadcastExec"

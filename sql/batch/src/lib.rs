@@ -11,6 +11,7 @@
 //!    `lock_rows` (FOR UPDATE and its relatives), `rounds` (partition by partition).
 //!    `requests`: what a query requires of its transaction: row locks, calls of user-defined functions; `functions`: what these get.
 //!    `row_program`: volatile expressions; `demand`: side effects happen only for rows that are requested.
+//!    `stepwise`: the same below joins.
 //!    `init_plan`: uncorrelated subqueries, evaluated before planning.
 //!    `evaluate`: select lists and predicates, a `slice` at a time. `width`: smaller batches for wide rows.
 //!    `store`: the rows of windows and CTEs, which spill. `sort`, `spill`: sorts and joins that lack memory.
@@ -66,6 +67,7 @@ mod size;
 mod slice;
 mod sort;
 mod spill;
+mod stepwise;
 mod store;
 mod subplan;
 mod unary;

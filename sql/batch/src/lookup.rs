@@ -112,6 +112,11 @@ fn indexed_scans_of<'p>(plan: &'p Plan, value: &Arc<dyn PhysicalExpr>) -> Vec<(&
     scans_of(plan, value, None).into_iter().filter(|(scan, output)| scan.plan().is_indexed(*output)).collect()
 }
 
+/// Whether a value of a plan's rows comes from a table that is worth lookups by that value.
+pub(super) fn has_large_indexed_scan(plan: &Plan, value: &Arc<dyn PhysicalExpr>) -> bool {
+    indexed_scans_of(plan, value).iter().any(|(scan, _)| scan.plan().size.all >= MIN_TABLE_ROWS)
+}
+
 /// The scans that a value of a plan's rows comes from, with its place in their output. A row that such a scan leaves out changes
 /// no row of the plan that has another value. `keyed` is the type as which the join hashes its key (`crate::key`), if it does.
 fn scans_of<'p>(

@@ -8,6 +8,7 @@
 //! - `dependent_join`: outer joins that run as lateral subqueries. `expansion`: a bound on predicates that are pushed down.
 //! - `input_order`: sorted subqueries whose order shows in the result.
 //! - `effects`: volatile expressions stay in their places, as a `row_program`. `output`: select list, DISTINCT, ORDER BY.
+//! - `stepwise`: joins that stop the side effects below them when their reader stops.
 //! - `path_columns`: parts of jsonb columns that scans read by themselves.
 //! - `cte`: WITH. Here: a query's clauses in their order, LIMIT.
 //!
@@ -36,6 +37,7 @@ mod row_program;
 mod sample;
 mod set;
 mod simpler_groups;
+mod stepwise;
 mod subquery;
 mod unnest;
 mod virtual_table;
@@ -143,6 +145,8 @@ pub(super) struct Lowerer {
     pins: Pins,
     /// The result shows the order of the rows of the query that is planned next.
     order_is_seen: bool,
+    /// The reader of the rows that are planned next may stop before the last one.
+    may_stop: bool,
     /// Of the outermost query.
     statement: Properties,
     /// The depth of the query whose rows are the result of the plan.
@@ -171,11 +175,17 @@ impl Lowerer {
             depth: Cell::new(0),
             pins: Pins::default(),
             order_is_seen: true,
+            may_stop: false,
             statement: Properties::default(),
             root: 1,
             cte_copies: 1,
             read_depth: Arc::default(),
         }
+    }
+
+    /// The same for a client that fetches some rows at a time, and may never ask for the rest.
+    pub(super) fn fetched_in_parts(self, may_stop: bool) -> Lowerer {
+        Lowerer { may_stop, ..self }
     }
 
     /// What the planned query takes, for the choice of threads.
@@ -240,13 +250,15 @@ impl Lowerer {
         let marked = self.mark_rows(&mut query)?;
         let is_seen = self.order_is_seen;
         self.order_is_seen = input_order::counts(&query, is_seen) || self.statement.has_side_effects;
+        let reader_may_stop = self.may_stop;
+        self.may_stop = stepwise::may_stop(&query, reader_may_stop);
         self.ctes(&query)?;
         let means: Vec<bool> = query.targets.iter().map(|t| simpler_groups::is_split_mean(&t.expr)).collect();
         let mut rel = match query.set_op.take() {
             Some(set_op) => self.set_operation(*set_op)?,
             None => self.grouped_rows(&mut query, pins)?,
         };
-        self.order_is_seen = is_seen;
+        (self.order_is_seen, self.may_stop) = (is_seen, reader_may_stop);
         rel = self.windows(rel, &mut query)?;
         self.output(rel, query, marked, &means)
     }

@@ -118,7 +118,7 @@ async fn begin(
         let noted = state.noted.as_ref().map(|_| OnceLock::new());
         let first = async {
             let mut running =
-                open(query, params, (state.given.clone(), noted.as_ref()), &attempt, cx).await?;
+                open(query, params, (state.given.clone(), noted.as_ref()), &attempt, max_rows, cx).await?;
             running.fetch(max_rows, noted.as_ref().and_then(OnceLock::get), cx).await.map(|()| running)
         };
         let first = first.await;
@@ -152,6 +152,7 @@ async fn open(
     params: &[Datum],
     (given, noted): (GivenRows, Option<&OnceLock<BatchRun>>),
     attempt: &Arc<Attempt>,
+    max_rows: Option<u64>,
     cx: &mut ExecContext<'_>,
 ) -> Result<Running> {
     let (env, mut requests, guard) = environment((plan, query), params, given, attempt, cx);
@@ -167,7 +168,8 @@ async fn open(
     let has_init_plans = serving(run_init_plans(&mut query, &env, mode), &mut requests, cx).await?;
     // The parameters behind the statement's own are results of subqueries too.
     let has_results = has_init_plans || params.len() > plan.params.len();
-    let (begun, mut lowerer) = (Instant::now(), Lowerer::new(env.clone(), mode));
+    let (begun, mut lowerer) =
+        (Instant::now(), Lowerer::new(env.clone(), mode).fetched_in_parts(max_rows.is_some()));
     let lowered = lowerer.query(&query)?;
     let read = std::mem::take(&mut *env.session.child_tables.lock());
     child_tables::enter(cx, &plan.catalog, &read).await?;

@@ -14,6 +14,7 @@ mod tests;
 use super::barrier::has_own_constants;
 use super::leaf::adapt_df;
 use super::lookup::offer_keys;
+use super::stepwise::{context_for, looked_up, over_table};
 use super::wrap::{Plan, WrapExec, Wrapping};
 use datafusion::common::runtime::SpawnedTask;
 use datafusion::common::tree_node::{Transformed, TreeNode};
@@ -93,13 +94,21 @@ impl Wrapping for Spill {
         partition: usize,
         context: Arc<TaskContext>,
     ) -> DfResult<SendableRecordBatchStream> {
+        if let Some(rows) = looked_up(join, &context)? {
+            return Ok(rows);
+        }
         let chosen = self.chosen.get_or_init(|| {
             let chosen = choose(join.clone(), self.splits, self.metrics.clone(), context.clone());
             chosen.map(|plan| plan.map_err(Arc::new)).boxed().shared()
         });
-        let rows = chosen
-            .clone()
-            .map(move |plan| plan.map_err(DataFusionError::Shared)?.execute(partition, context));
+        let planned = join.clone();
+        let rows = chosen.clone().map(move |plan| {
+            let plan = plan.map_err(DataFusionError::Shared)?;
+            plan.execute(
+                partition,
+                if Arc::ptr_eq(&plan, &planned) { context_for(&plan, context) } else { context },
+            )
+        });
         Ok(adapt_df(join.schema(), stream::once(rows).try_flatten()))
     }
 }
@@ -117,7 +126,7 @@ async fn choose(
     let layout = if hashed.is_some() { Layout::Hashed } else { Layout::Listed };
     match (table.wrapping.gather(&table.input, layout, &context).await?, hashed) {
         (Gathered::Fits(rows), Some(join)) => offer_keys(join, &rows).map(|()| plan.clone()),
-        (Gathered::Fits(_), None) => Ok(plan.clone()),
+        (Gathered::Fits(rows), None) => over_table(&plan, &rows),
         (Gathered::Overflows(rows), Some(join)) => {
             parts::joined(join, rows, splits, &metrics, &context).await
         }

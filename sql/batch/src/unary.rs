@@ -12,6 +12,7 @@ use super::lock_rows::{LockRows, LockRun};
 use super::measure::OutputMetrics;
 use super::rounds::PartitionRounds;
 use super::row_program::{ProgramRun, RowProgram};
+use super::stepwise::drive;
 use super::subplan::{Runner, SubPlan};
 use crate::expr::SetFunction;
 use crate::ir::{Properties, Rewrite};
@@ -50,6 +51,8 @@ pub(super) enum Work {
     KeepOrder,
     /// Changes nothing, and no predicate from above is evaluated below it, where rows are that policies hide.
     Barrier,
+    /// Changes nothing: the join above takes its rows one at a time. See `stepwise`.
+    Driver,
     /// Repeats each row as often as the only column says.
     Repeat,
     /// Adds the values of set-returning functions over the columns; short ones are filled with nulls.
@@ -78,7 +81,7 @@ impl Work {
     fn properties(&self) -> Properties {
         let none = Properties::default();
         match self {
-            Work::PartitionRounds(_) => none,
+            Work::PartitionRounds(_) | Work::Driver => none,
             Work::KeepOrder | Work::Number => Properties { is_ordered: true, ..none },
             Work::RowProgram(program) => {
                 Properties { is_volatile: true, has_side_effects: program.is_lazy, ..none }
@@ -224,7 +227,12 @@ impl UserDefinedLogicalNodeCore for UnaryNode {
         let width = self.input.schema().fields().len();
         matches!(
             *self.work,
-            Work::KeepOrder | Work::Barrier | Work::PartitionRounds(_) | Work::RowProgram(_) | Work::Number
+            Work::KeepOrder
+                | Work::Barrier
+                | Work::Driver
+                | Work::PartitionRounds(_)
+                | Work::RowProgram(_)
+                | Work::Number
         )
         .then(|| vec![outputs.iter().copied().filter(|at| *at < width).collect()])
     }
@@ -246,7 +254,7 @@ impl UserDefinedLogicalNodeCore for UnaryNode {
 fn name_of(work: &Work) -> &'static str {
     match work {
         Work::FirstOfRun => "Unique",
-        Work::KeepOrder | Work::Barrier => "Subquery Scan",
+        Work::KeepOrder | Work::Barrier | Work::Driver => "Subquery Scan",
         Work::Repeat => "Repeat",
         Work::ProjectSet(_) => "ProjectSet",
         Work::GroupingSets(_) => "GroupingSets",
@@ -388,6 +396,9 @@ impl UnaryExec {
     fn batches(&self, partition: usize, context: Arc<TaskContext>) -> DfResult<SendableRecordBatchStream> {
         if let Work::PartitionRounds(rounds) = &*self.recipe.work {
             return Ok(rounds.clone().run(self.input.clone(), self.recipe.env.clone(), context));
+        }
+        if let Work::Driver = *self.recipe.work {
+            return drive(&self.input, context);
         }
         let input = self.input.execute(partition, context.clone())?;
         if let Work::RowProgram(program) = &*self.recipe.work {

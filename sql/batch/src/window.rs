@@ -23,6 +23,11 @@ use std::sync::Arc;
 /// Rows of the input, and the columns that the calls add to them.
 pub(super) type Done = Option<(RecordBatch, RecordBatch)>;
 
+/// Whether the calls emit each row before they see the next.
+pub(super) fn is_streaming(work: &WindowWork) -> bool {
+    Ranking::suffices(work)
+}
+
 pub(super) struct WindowRun {
     stored: StoredRows,
     /// The partition key of the last row that has come.

@@ -4,10 +4,11 @@
 use super::lateral::is_lateral;
 use crate::Result;
 use crate::ir::{Expr, ExprKind, FromIndex, FromItem, JoinKind, Query, rewrite};
-use crate::plan::{enclose, expand_joins};
+use crate::plan::{enclose, expand_joins, waits};
 use std::mem::{replace, swap};
 
-/// Rewrites the joins whose nullable side is a join with a lateral reference, or whose condition has a subquery over both sides.
+/// Rewrites the joins whose nullable side is a join with a lateral reference, or whose condition has a subquery over both sides
+/// or a call that waits.
 pub(super) fn enclose_dependent_joins(query: &mut Query) -> Result<()> {
     for at in 0..query.from.len() {
         while let Some(side) = dependent_side(&query.from[at], query)? {
@@ -22,14 +23,17 @@ pub(super) fn enclose_dependent_joins(query: &mut Query) -> Result<()> {
 
 /// The ranges of the nullable side of the outermost such join.
 fn dependent_side(item: &FromItem, query: &Query) -> Result<Option<Vec<FromIndex>>> {
-    let FromItem::Join { kind, left, right, .. } = item else { return Ok(None) };
+    let FromItem::Join { kind, left, right, on, .. } = item else { return Ok(None) };
     if matches!(kind, JoinKind::Left | JoinKind::Right) {
         let side: &FromItem = if *kind == JoinKind::Left { right } else { left };
         let is_lateral_join = matches!(side, FromItem::Join { .. }) && is_lateral(side, query)?;
         let stays = |range: &FromIndex| {
             query.lock_on(*range).is_some() || query.samples.iter().any(|sample| sample.range == *range)
         };
-        let is_dependent = is_lateral_join || has_subquery_over_both(item) || has_subquery_over_both(side);
+        let is_dependent = is_lateral_join
+            || on.iter().any(waits)
+            || has_subquery_over_both(item)
+            || has_subquery_over_both(side);
         if is_dependent && !ranges(side).iter().any(stays) {
             return Ok(Some(ranges(side)));
         }

@@ -1,13 +1,13 @@
 //! Which expressions are pinned: evaluated by a row program where the query has them, out of DataFusion's reach.
 
-use super::from::reads_system_column;
+use super::from::{FromCx, reads_system_column};
 use super::row_program::may_wait;
 use super::{Lowerer, Rel};
 use crate::bind::json_operation;
 use crate::ir::rewrite::{self, fingerprint};
-use crate::ir::{Aggregate, Distinct, Expr, ExprKind, FromItem, Properties, Query, Rewrite};
+use crate::ir::{Aggregate, Distinct, Expr, ExprKind, Properties, Query, Rewrite};
 use crate::key::key_expr;
-use crate::plan::{choose, conjunction, conjuncts_of, has_subquery, has_volatile, ranges_read};
+use crate::plan::{choose, conjunction, has_subquery, has_volatile, ranges_read};
 use crate::resources::error::from_df;
 use crate::table::TableCodec;
 use crate::types::TypeRef;
@@ -139,21 +139,16 @@ impl Lowerer {
         Ok(Rel { plan: rows.build().map_err(from_df)?, scope: rel.scope })
     }
 
-    /// Sorts the rows before predicates with side effects see them, if an index has the order of a query with a LIMIT. PostgreSQL
+    /// Sorts the rows before predicates or lateral items with side effects see them, if an index has the order of a query with a LIMIT. PostgreSQL
     /// and the row executor read that index no further than they have to: `WHERE pg_try_advisory_lock(id) ORDER BY id LIMIT 1`
     /// takes one lock.
-    pub(super) fn in_index_order(
-        &self,
-        mut rel: Rel,
-        query: &mut Query,
-        filter: Option<&Expr>,
-    ) -> Result<Rel> {
-        let ([FromItem::Range(range)], Some(_), false) =
-            (&query.from[..], &query.limit, query.order_by.is_empty())
-        else {
+    pub(super) fn in_index_order(&self, mut rel: Rel, query: &Query, cx: &mut FromCx) -> Result<Rel> {
+        let Some(bounds) = &cx.bounds else { return Ok(rel) };
+        let first = query.order_by.first().filter(|_| query.limit.is_some() && !cx.is_sorted);
+        let Some(&[range]) = first.map(|key| ranges_read(&key.expr)).as_deref() else { return Ok(rel) };
+        let Some(table) = query.ranges[range.0 as usize].kind.table().filter(|_| rel.scope.has(range)) else {
             return Ok(rel);
         };
-        let Some(table) = query.ranges[range.0 as usize].kind.table() else { return Ok(rel) };
         if query.with_ties
             || query.is_grouped()
             || !query.windows.is_empty()
@@ -161,23 +156,24 @@ impl Lowerer {
         {
             return Ok(rel);
         }
-        let is_plain =
-            |e: &Expr| !has_subquery(e) && !reads_system_column(e) && !has_volatile(e) && !e.returns_set();
-        let bounds =
-            conjunction(filter.into_iter().flat_map(conjuncts_of).filter(|e| is_plain(e)).cloned().collect());
+        let is_plain = |e: &Expr| {
+            ranges_read(e).iter().all(|read| *read == range)
+                && !(has_subquery(e) || reads_system_column(e) || has_volatile(e) || e.returns_set())
+        };
+        let bounds = conjunction(bounds.iter().filter(|e| is_plain(e)).cloned().collect());
         let codec = TableCodec::of(&self.env.catalog, table.oid())?;
         if !query.order_by.iter().all(|key| is_plain(&key.expr))
-            || !choose(&codec, *range, Some(&bounds), &query.order_by, true, vec![])?.ordered
+            || !choose(&codec, range, Some(&bounds), &query.order_by, true, vec![])?.ordered
         {
             return Ok(rel);
         }
-        let keys = std::mem::take(&mut query.order_by).into_iter().map(|key| {
+        let keys = query.order_by.iter().map(|key| {
             let by = key_expr(self.expr(&key.expr, &rel.scope)?, key.expr.ty.oid, &self.env)?;
             Ok(SortExpr::new(by, !key.descending, key.nulls_first))
         });
         let keys = keys.collect::<Result<_>>()?;
         rel.plan = self.required_sort(rel.plan.into(), keys)?.build().map_err(from_df)?;
-        rel.scope.is_ordered = true;
+        (rel.scope.is_ordered, cx.is_sorted) = (true, true);
         Ok(rel)
     }
 

@@ -50,6 +50,11 @@ pub(super) struct FromCx {
     leaders: Vec<FromIndex>,
     /// The key that restores that order.
     ordinal: Option<SortExpr>,
+    /// All conjuncts, which may fix the first columns of an index. `None`: ORDER BY cannot be applied early, as in a join that runs
+    /// partition by partition, or need not be, as without side effects.
+    pub(super) bounds: Option<Vec<Expr>>,
+    /// The rows have been brought into the order of ORDER BY.
+    pub(super) is_sorted: bool,
 }
 
 impl Lowerer {
@@ -71,14 +76,20 @@ impl Lowerer {
             partition_trees,
             leaders: leaders(query),
             ordinal: None,
+            bounds: None,
+            is_sorted: false,
         };
-        let filter = query.filter.take();
-        cx.conjuncts.extend(filter.iter().flat_map(conjuncts_of).cloned());
+        cx.conjuncts.extend(query.filter.take().iter().flat_map(conjuncts_of).cloned());
         for item in &mut query.from {
             take_inner_predicates(item, &mut cx.conjuncts);
         }
         if query.ranges.iter().any(|entry| matches!(entry.kind, FromKind::PartitionTree(_))) {
             cx.partition_trees.of_all_rows.clone_from(&cx.conjuncts);
+        }
+        let joins_in_rounds =
+            cx.partition_trees.rounds.is_some() && !matches!(query.from[..], [FromItem::Range(_)]);
+        if !self.statement.allows(Rewrite::Prefetch) && !joins_in_rounds {
+            cx.bounds = Some(cx.conjuncts.clone());
         }
         let from = std::mem::take(&mut query.from);
         let rel = match free_items(&from, query)? {
@@ -102,15 +113,24 @@ impl Lowerer {
             Some(rel) => rel,
             None => self.one_row()?,
         };
-        let (mut rel, pinned) = self.restrict(rel, cx.conjuncts, query)?;
-        if let Some(ordinal) = cx.ordinal {
+        let (rel, pinned) = self.restrict(rel, std::mem::take(&mut cx.conjuncts), query)?;
+        let mut rel = self.in_leader_order(rel, &mut cx)?;
+        if pinned.iter().any(|e| !self.properties(e).allows(Rewrite::Prefetch)) {
+            rel = self.in_index_order(rel, query, &mut cx)?;
+        }
+        if cx.is_sorted {
+            query.order_by.clear();
+        }
+        self.filter(rel, &pinned)
+    }
+
+    /// Gives joined rows the order of the sorted item among them, if there is one.
+    pub(super) fn in_leader_order(&self, mut rel: Rel, cx: &mut FromCx) -> Result<Rel> {
+        if let Some(ordinal) = cx.ordinal.take() {
             rel.plan = self.restore_order(rel.plan, ordinal)?;
             rel.scope.is_ordered = true;
         }
-        if pinned.iter().any(|e| !self.properties(e).allows(Rewrite::Prefetch)) {
-            rel = self.in_index_order(rel, query, filter.as_ref())?;
-        }
-        self.filter(rel, &pinned)
+        Ok(rel)
     }
 
     /// Applies conjuncts of WHERE, those with subqueries last. Returns the pinned ones, which are left to the caller.
@@ -225,6 +245,12 @@ impl Lowerer {
         {
             return self.lateral_item(before.clone(), item, kind, on, filterable, query, cx);
         }
+        let left = match left {
+            Some(left) if filterable && kind == JoinKind::Left && self.has_due_effects(&left, query, cx) => {
+                Some(self.restrict_with_effects(left, query, cx)?)
+            }
+            left => left,
+        };
         let filterable_right = filterable && !matches!(kind, JoinKind::Left | JoinKind::Full);
         let right = match item {
             FromItem::Range(range) => {
@@ -234,7 +260,9 @@ impl Lowerer {
                     .filter(|_| is_partition_tree && !matches!(kind, JoinKind::Right | JoinKind::Full))
                     .cloned();
                 let mut rel = self.range(*range, filterable_right, query, cx)?;
-                if rel.scope.is_ordered && cx.ordinal.is_none() && cx.leaders.contains(range) {
+                rel.scope.is_ordered &= cx.leaders.is_empty() || cx.leaders.contains(range);
+                let keeps_order = cx.leaders.is_empty() || (filterable_right && self.can_drive(&rel));
+                if rel.scope.is_ordered && cx.ordinal.is_none() && !keeps_order {
                     let (plan, ordinal) = self.numbered(rel.plan)?;
                     (rel.plan, cx.ordinal) = (plan, Some(ordinal));
                 }
@@ -262,13 +290,14 @@ impl Lowerer {
             on.map(|on| conjuncts_of(on).into_iter().cloned().collect()).unwrap_or_default();
         let (mut left, mut right) = self.side_subqueries(left, right, &mut conjuncts)?;
         self.pin_to_join([&mut left, &mut right], &mut conjuncts)?;
+        let is_ordered = self.mark_driver(&mut left, &mut right, kind)?;
         if matches!(kind, JoinKind::Inner | JoinKind::Cross)
             && is_prelude(&right.plan)
             && !is_prelude(&left.plan)
         {
             std::mem::swap(&mut left, &mut right);
         }
-        let mut scope = Scope { is_ordered: false, ..left.scope };
+        let mut scope = Scope { is_ordered, ..left.scope };
         scope.columns.extend(right.scope.columns);
         scope.paths.extend(right.scope.paths);
         let (mut left, mut right) = (left.plan, right.plan);

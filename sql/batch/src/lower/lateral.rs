@@ -4,10 +4,11 @@ use super::from::FromCx;
 use super::{Lowerer, Rel};
 use crate::expr::table_function;
 use crate::ir::{
-    ColumnRef, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, JoinKind, Query, Target, rewrite,
+    ColumnRef, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, JoinKind, Properties, Query,
+    Rewrite, Target, rewrite,
 };
 use crate::leaf::PlanColumn;
-use crate::plan::{has_subquery, ranges_read};
+use crate::plan::{conjuncts_of, has_subquery, ranges_read};
 use crate::resources::error::from_df;
 use crate::types::Datum;
 use crate::unary::{SetCalls, Work};
@@ -28,7 +29,12 @@ impl Lowerer {
         cx: &mut FromCx,
     ) -> Result<Rel> {
         let inner = matches!(kind, JoinKind::Cross | JoinKind::Inner);
-        let left = if filterable { self.restrict_early(left, query, cx)? } else { left };
+        let mut left = if filterable { self.rows_for_item(left, item, query, cx)? } else { left };
+        if let Some(on) = on.filter(|_| inner) {
+            let can_copy = |e: &Expr| !has_subquery(e) && !self.is_pinned(e) && covers(&left, e);
+            let early: Vec<Expr> = conjuncts_of(on).into_iter().filter(|e| can_copy(e)).cloned().collect();
+            left = self.filter(left, &early)?;
+        }
         match item {
             // a × (b ⋈ c) is (a × b) ⋈ c, when b is not the side that may be missing.
             FromItem::Join { kind: join, left: first, right: second, on: condition, .. }
@@ -61,19 +67,51 @@ impl Lowerer {
         }
     }
 
-    /// Applies the conjuncts that read only `left`, if one has a subquery. DataFusion pushes no such conjunct down, so the lateral
-    /// item would run for rows that it rejects.
+    /// The rows that a lateral item runs for. DataFusion pushes no predicate below a function or a subquery, so those that read
+    /// only `left` are applied here.
+    fn rows_for_item(&mut self, left: Rel, item: &FromItem, query: &Query, cx: &mut FromCx) -> Result<Rel> {
+        let mut left = self.restrict_early(left, query, cx)?;
+        let has_effects = !self.item_properties(item, query).allows(Rewrite::Prefetch);
+        if has_effects && keeps_order(&left, query, cx)? {
+            left = self.in_leader_order(left, cx)?;
+            left = self.in_index_order(left, query, cx)?;
+        }
+        match has_effects || self.has_due_effects(&left, query, cx) {
+            true => self.restrict_with_effects(left, query, cx),
+            false => Ok(left),
+        }
+    }
+
+    fn item_properties(&self, item: &FromItem, query: &Query) -> Properties {
+        let mut ranges = vec![];
+        if !self.statement.allows(Rewrite::Prefetch) {
+            item.add_ranges(&mut ranges);
+        }
+        let ranges = ranges.into_iter().map(|range| query.ranges[range.0 as usize].clone()).collect();
+        self.query_properties(&Query { ranges, ..Query::default() })
+    }
+
+    /// Applies the conjuncts that read only `left` and are not pinned.
     fn restrict_early(&mut self, left: Rel, query: &Query, cx: &mut FromCx) -> Result<Rel> {
-        let (mut due, mut later) = (vec![], vec![]);
-        for conjunct in &cx.conjuncts {
-            let is_due = !self.is_pinned(conjunct) && covers(&left, conjunct)?;
-            if is_due { &mut due } else { &mut later }.push(conjunct.clone());
-        }
-        if !due.iter().any(has_subquery) {
-            return Ok(left);
-        }
-        cx.conjuncts = later;
+        let due = cx.conjuncts.extract_if(.., |e| !self.is_pinned(e) && covers(&left, e)).collect();
         Ok(self.restrict(left, due, query)?.0)
+    }
+
+    /// Whether the conjuncts that are left read only `left`, and one has side effects. It then runs once for each of these rows,
+    /// as in PostgreSQL, however many rows an outer join or a lateral item makes of it. Under a LIMIT it waits for the joined rows.
+    pub(super) fn has_due_effects(&self, left: &Rel, query: &Query, cx: &FromCx) -> bool {
+        !self.statement.allows(Rewrite::Prefetch)
+            && query.limit.is_none()
+            && cx.conjuncts.iter().any(|e| !self.properties(e).allows(Rewrite::Prefetch))
+            && cx.conjuncts.iter().all(|e| covers(left, e))
+    }
+
+    /// Applies all conjuncts that read only `left`. A pinned one that reads no column belongs to the joined rows.
+    pub(super) fn restrict_with_effects(&mut self, left: Rel, query: &Query, cx: &mut FromCx) -> Result<Rel> {
+        let left = self.restrict_early(left, query, cx)?;
+        let reads_row = |e: &Expr| any_column(e, &|_| true);
+        let due: Vec<Expr> = cx.conjuncts.extract_if(.., |e| reads_row(e) && covers(&left, e)).collect();
+        self.filter(left, &due)
     }
 
     /// Applies the predicate of an inner join, with its subqueries.
@@ -139,9 +177,9 @@ impl Lowerer {
             let mut values = vec![];
             for subquery in found {
                 let mut value = [subquery];
-                if covers(&left, &value[0])? {
+                if covers(&left, &value[0]) {
                     left = self.subqueries(left, &mut value)?;
-                } else if covers(&right, &value[0])? {
+                } else if covers(&right, &value[0]) {
                     right = self.subqueries(right, &mut value)?;
                 } else {
                     return Err(SqlError::not_built(
@@ -164,17 +202,28 @@ impl Lowerer {
 }
 
 /// Whether the rows have all columns of their query that an expression reads, also in its subqueries.
-fn covers(rel: &Rel, e: &Expr) -> Result<bool> {
-    let mut has_all = true;
-    rewrite::expr(&mut e.clone(), 0, &mut |e, depth| {
-        if let ExprKind::Column(c) = &e.kind
-            && c.levels_up == depth
-        {
-            has_all &= rel.scope.get(ColumnRef { levels_up: 0, ..*c }).is_ok();
+fn covers(rel: &Rel, e: &Expr) -> bool {
+    !any_column(e, &|column| rel.scope.get(column).is_err())
+}
+
+/// Whether `test` holds for a column of its own query that an expression reads, also in its subqueries.
+fn any_column(e: &Expr, test: &dyn Fn(ColumnRef) -> bool) -> bool {
+    let mut found = false;
+    e.walk_deep(&mut |e, depth| {
+        found |= matches!(e.kind, ExprKind::Column(c) if c.levels_up == depth && test(ColumnRef { levels_up: 0, ..c }));
+    });
+    found
+}
+
+/// Whether the rows keep their order to the end of WHERE: only lateral items are left, and no subquery that could become a join.
+fn keeps_order(left: &Rel, query: &Query, cx: &FromCx) -> Result<bool> {
+    for (entry, range) in query.ranges.iter().zip((0..).map(FromIndex)) {
+        let is_done = matches!(entry.kind, FromKind::Join { .. }) || left.scope.has(range);
+        if !is_done && !is_lateral(&FromItem::Range(range), query)? {
+            return Ok(false);
         }
-        Ok(())
-    })?;
-    Ok(has_all)
+    }
+    Ok(!cx.conjuncts.iter().any(has_subquery))
 }
 
 /// Whether an item reads columns of items outside of it.

@@ -123,6 +123,7 @@ impl Requery {
             cte_copies: 1,
             read_depth: Arc::default(),
             order_is_seen: false,
+            may_stop: false,
             statement: Properties::default(),
             root: 1,
             depth: Cell::new(0),

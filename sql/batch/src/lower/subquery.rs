@@ -29,6 +29,22 @@ use datafusion::logical_expr::{Expr as DfExpr, Extension, LogicalPlan, LogicalPl
 use std::cell::Cell;
 use std::sync::{Arc, OnceLock};
 
+/// What the reader of a subquery does with its rows.
+#[derive(Clone, Copy, Default)]
+struct Reader {
+    sees_order: bool,
+    may_stop: bool,
+}
+
+impl Reader {
+    fn of(kind: &SubqueryKind) -> Reader {
+        Reader {
+            sees_order: matches!(kind, SubqueryKind::Array),
+            may_stop: matches!(kind, SubqueryKind::Exists),
+        }
+    }
+}
+
 impl Lowerer {
     /// Adds the values of all subqueries and volatile expressions in `exprs` to the rows; columns replace them.
     pub(super) fn subqueries(&mut self, rel: Rel, exprs: &mut [Expr]) -> Result<Rel> {
@@ -69,7 +85,6 @@ impl Lowerer {
         &mut self,
         rel: &mut Rel,
         subquery: &Subquery,
-        ty: TypeRef,
         guard: Option<&Expr>,
     ) -> Result<Option<Expr>> {
         let is_scalar = matches!(subquery.kind, SubqueryKind::Scalar);
@@ -78,7 +93,7 @@ impl Lowerer {
             return Ok(None);
         }
         let unnest = |this: &mut Lowerer, rel: &mut Rel| match is_scalar {
-            true => this.unnest_aggregate(rel, &subquery.query, ty),
+            true => this.unnest_aggregate(rel, &subquery.query),
             false => this.unnest_marked(rel, subquery, guard),
         };
         let rows = Properties { is_ordered: rel.scope.is_ordered, ..self.statement };
@@ -109,7 +124,7 @@ impl Lowerer {
         {
             query.limit.get_or_insert_with(|| Expr::constant(Datum::Int8(1), TypeRef::of(Oid::INT8)));
         }
-        let (lowered, env) = self.nested(&query, matches!(kind, SubqueryKind::Array))?;
+        let (lowered, env) = self.nested(&query, Reader::of(&kind))?;
         let mut compared = vec![];
         let kind = match kind {
             SubqueryKind::Scalar => SubPlanKind::Scalar,
@@ -147,7 +162,7 @@ impl Lowerer {
     }
 
     fn apply(&mut self, rel: &mut Rel, subquery: Subquery, ty: TypeRef, guard: Option<Expr>) -> Result<Expr> {
-        if let Some(value) = self.decorrelate(rel, &subquery, ty, guard.as_ref())? {
+        if let Some(value) = self.decorrelate(rel, &subquery, guard.as_ref())? {
             return Ok(value);
         }
         let (sub, mut outer, mut left) = self.subplan(subquery, ty, &rel.scope)?;
@@ -218,7 +233,7 @@ impl Lowerer {
     }
 
     /// Plans a subquery with an environment of its own.
-    fn nested(&self, query: &Query, order_is_seen: bool) -> Result<(super::Lowered, Arc<QueryEnv>)> {
+    fn nested(&self, query: &Query, reader: Reader) -> Result<(super::Lowered, Arc<QueryEnv>)> {
         let env = self.env.nested();
         let mut max = self.params;
         let mut copy = query.clone();
@@ -235,7 +250,8 @@ impl Lowerer {
             frames: self.frames.clone(),
             next: self.next.clone(),
             cost_class: self.cost_class.clone(),
-            order_is_seen,
+            order_is_seen: reader.sees_order,
+            may_stop: reader.may_stop,
             statement: self.statement,
             root: self.depth.get() + 1,
             cte_copies: self.cte_copies,
@@ -258,13 +274,14 @@ impl Lowerer {
 
     /// The rows of such an item. Its environment keeps its parameters, so they are computed once.
     pub(super) fn computed_once(&self, item: &Query) -> Result<LeafInput> {
-        let (lowered, env) = self.nested(item, false)?;
+        let (lowered, env) = self.nested(item, Reader::default())?;
         Ok(LeafInput::Shared(SharedPlan::new(None, lowered.plan, env, vec![], Properties::default())))
     }
 
     /// The plan of a subquery whose rows are read as they are.
     pub(super) fn row_subplan(&self, query: &Query, outer_join: bool) -> Result<Arc<SubPlan>> {
-        let (lowered, env) = self.nested(query, self.order_is_seen)?;
+        let (lowered, env) =
+            self.nested(query, Reader { sees_order: self.order_is_seen, may_stop: self.may_stop })?;
         let kind = SubPlanKind::Lateral { outer: outer_join };
         let has_effects = !self.query_properties(query).allows(Rewrite::Move);
         Ok(Arc::new(SubPlan {

@@ -6,10 +6,9 @@ mod mark;
 use super::{Lowerer, Rel, column};
 use crate::Result;
 use crate::ir::expand::FIRST_MADE;
-use crate::ir::{Expr, ExprKind, FromIndex, Query};
-use crate::plan::decorrelate::{Decorrelated, SemiJoin, is_never_null};
+use crate::ir::{Expr, ExprKind, FromIndex, Query, rewrite};
+use crate::plan::decorrelate::{Decorrelated, Groups, SemiJoin, is_never_null};
 use crate::resources::error::from_df;
-use crate::types::TypeRef;
 use datafusion::logical_expr::{Expr as DfExpr, JoinType, LogicalPlanBuilder};
 
 impl Lowerer {
@@ -31,7 +30,10 @@ impl Lowerer {
         self.estimating(|estimator| inner.is_worth_joining(estimator))
     }
 
-    pub(super) fn semi_join(&mut self, rel: Rel, inner: Decorrelated, kind: JoinType) -> Result<Rel> {
+    pub(super) fn semi_join(&mut self, mut rel: Rel, inner: Decorrelated, kind: JoinType) -> Result<Rel> {
+        if self.can_drive(&rel) {
+            self.drive(&mut rel)?;
+        }
         let inner = self.estimating(|estimator| inner.deduplicated(estimator))?;
         let (inner, predicates) = self.inner_side(&rel, inner)?;
         let joined = LogicalPlanBuilder::from(rel.plan).join_on(inner.plan, kind, predicates);
@@ -51,27 +53,26 @@ impl Lowerer {
     }
 
     /// The value of a correlated aggregate, as a column of the rows. `None`: the subquery is of another form.
-    pub(super) fn unnest_aggregate(
-        &mut self,
-        rel: &mut Rel,
-        query: &Query,
-        ty: TypeRef,
-    ) -> Result<Option<Expr>> {
-        let Some((groups, default)) = Decorrelated::of_aggregate(query, &self.env.catalog) else {
+    pub(super) fn unnest_aggregate(&mut self, rel: &mut Rel, query: &Query) -> Result<Option<Expr>> {
+        let Some(Groups { inner, outputs, mut value }) = Decorrelated::of_aggregate(query, &self.env.catalog)
+        else {
             return Ok(None);
         };
-        let (groups, predicates) = self.inner_side(rel, groups)?;
-        let projected = rel.plan.schema().columns().into_iter().map(DfExpr::Column);
-        let value = &groups.columns[0].name;
+        let (groups, predicates) = self.inner_side(rel, inner)?;
+        let (projected, outputs) = (rel.plan.schema().columns().into_iter(), &groups.columns[..outputs]);
+        let projected =
+            projected.map(DfExpr::Column).chain(outputs.iter().map(|output| column(&output.name)));
         let plan = LogicalPlanBuilder::from(rel.plan.clone())
             .join_on(groups.plan, JoinType::Left, predicates)
-            .and_then(|joined| joined.project(projected.chain([column(value)])))
+            .and_then(|joined| joined.project(projected))
             .and_then(LogicalPlanBuilder::build);
         rel.plan = plan.map_err(from_df)?;
-        let value = self.made(value, ty, &mut rel.scope);
-        Ok(Some(match default {
-            Some(default) => Expr::new(ExprKind::Coalesce(vec![value, default]), ty),
-            None => value,
-        }))
+        let outputs: Vec<Expr> =
+            outputs.iter().map(|it| self.made(&it.name, it.ty, &mut rel.scope)).collect();
+        rewrite::replace(&mut value, &mut |e| {
+            let ExprKind::Column(output) = e.kind else { return Ok(None) };
+            Ok(outputs.get(output.column as usize - 1).cloned())
+        })?;
+        Ok(Some(value))
     }
 }

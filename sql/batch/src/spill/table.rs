@@ -58,6 +58,11 @@ pub(super) enum Gathered {
 }
 
 impl Table {
+    /// Gives the join these rows in place of those of its build side.
+    pub(crate) fn set(&self, rows: RecordBatch) {
+        *self.rows.lock() = vec![Some(adapt_df(rows.schema(), stream::iter([Ok(rows)])))];
+    }
+
     /// Reads the rows for the join.
     pub(super) async fn gather(
         &self,

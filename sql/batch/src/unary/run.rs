@@ -121,7 +121,10 @@ impl Running {
                     Some(self.glue(&selected, None)?)
                 }
                 (Work::Number, Some(batch)) => Some(self.number(&batch)?),
-                (Work::LockRows(_) | Work::PartitionRounds(_) | Work::RowProgram(_), Some(_)) => {
+                (
+                    Work::Driver | Work::LockRows(_) | Work::PartitionRounds(_) | Work::RowProgram(_),
+                    Some(_),
+                ) => {
                     return Err(SqlError::internal("this operator has a run of its own"));
                 }
             };

@@ -10,7 +10,7 @@ mod duplicates;
 use super::order::is_sortable;
 use super::predicate::{has_subquery, needs_guards};
 use super::pull_up::count;
-use super::table_read::has_volatile;
+use super::table_read::{depends_on_rows, has_volatile};
 use crate::bind::conjuncts_of;
 use crate::catalog::{CatalogSnapshot, Descriptor};
 use crate::ir::{
@@ -39,6 +39,15 @@ pub struct SemiJoin {
     pub is_anti: bool,
     /// It is an EXISTS with a LIMIT, and rows behind the first match may raise an error.
     pub needs_limit: bool,
+}
+
+/// A correlated aggregate as the right side of a left join, which has a row for each group of the rows that equalities select.
+pub struct Groups {
+    pub inner: Decorrelated,
+    /// How many of its first outputs `value` reads.
+    pub outputs: usize,
+    /// The value of the subquery, over `OUTPUTS`. These are null for a row without a group.
+    pub value: Expr,
 }
 
 impl SemiJoin {
@@ -110,9 +119,8 @@ impl Decorrelated {
         Ok(Some(inner))
     }
 
-    /// Of one aggregate over the rows that equalities select. The query computes it for each group of these, as its first output.
-    /// It is the right side of a left join. Also returns the value for a row without a group, unless that is null.
-    pub fn of_aggregate(query: &Query, catalog: &CatalogSnapshot) -> Option<(Decorrelated, Option<Expr>)> {
+    /// The join also computes the groups that no row asks for, so `None` if computing one may fail.
+    pub fn of_aggregate(query: &Query, catalog: &CatalogSnapshot) -> Option<Groups> {
         let is_one_group = query.aggregated
             && query.group_by.is_empty()
             && query.grouping_sets.is_none()
@@ -123,21 +131,21 @@ impl Decorrelated {
             && query.offset.is_none()
             && matches!(query.distinct, Distinct::No);
         let ([output], true) = (&query.targets[..], is_one_group) else { return None };
-        let default = match is_null_without_rows(&output.expr) {
-            true => None,
-            // The join also computes the groups that no row asks for.
-            false if may_fail(&Query { targets: vec![], ..query.clone() }) || may_overflow(query) => {
-                return None;
-            }
-            false => Some(value_without_rows(&output.expr)?),
-        };
-        let mut inner = Decorrelated::of_filter(query, catalog)?;
-        if inner.conditions.is_empty() || inner.conditions.iter().any(|e| split_equality(e).is_none()) {
+        let (aggregates, value) = split_output(&output.expr)?;
+        let (outputs, targets) = (aggregates.len(), aggregates.into_iter().map(Target::of).collect());
+        let mut inner = Decorrelated::of_filter(&Query { targets, ..query.clone() }, catalog)?;
+        let has_keys =
+            !inner.conditions.is_empty() && inner.conditions.iter().all(|e| split_equality(e).is_some());
+        if !has_keys || any_expr(&inner.query, &|e| may_reject(e) || may_overflow(e)) {
             return None;
         }
         inner.output_operands();
-        inner.query.group_by = outputs(&inner.query).skip(1).cloned().collect();
-        inner.query.group_by.iter().all(|key| is_sortable(key.ty.oid, catalog)).then_some((inner, default))
+        inner.query.group_by = self::outputs(&inner.query).skip(outputs).cloned().collect();
+        inner.query.group_by.iter().all(|key| is_sortable(key.ty.oid, catalog)).then_some(Groups {
+            inner,
+            outputs,
+            value,
+        })
     }
 
     /// Takes the conjuncts that read the outer query out of WHERE and the inner joins. `None`: it is read elsewhere too.
@@ -222,21 +230,34 @@ fn may_fail(query: &Query) -> bool {
     may_fail
 }
 
-/// Whether an aggregate in the query can fail, as a sum of floats can.
-fn may_overflow(query: &Query) -> bool {
-    let overflows = |e: &Expr| {
-        let ExprKind::Aggregate(call) = &e.kind else { return false };
-        match Registry::get().proc(call.function).map(|row| row.name) {
-            Some("count" | "min" | "max") => false,
-            Some("sum" | "avg") => !matches!(e.ty.oid, Oid::INT8 | Oid::NUMERIC),
-            _ => true,
-        }
-    };
+/// Whether `test` holds for a node of the query, or of a query in it.
+fn any_expr(query: &Query, test: &dyn Fn(&Expr) -> bool) -> bool {
     let mut found = false;
-    query.for_each_query(0, &mut |query, _| {
-        query.for_each_expr(&mut |e| found |= rewrite::any(e, &overflows))
-    });
+    query.for_each_query(0, &mut |query, _| query.for_each_expr(&mut |e| found |= rewrite::any(e, test)));
     found
+}
+
+/// Whether a node can raise an error for some rows only. Sums and products of `numeric` count as safe: they would need over
+/// 131,072 digits.
+fn may_reject(e: &Expr) -> bool {
+    let is_exact = matches!(e.kind, ExprKind::Call { function, .. } if Registry::get().proc(function)
+        .is_some_and(|row| matches!(row.name, "numeric_add" | "numeric_sub" | "numeric_mul")));
+    !e.is_total() && !is_exact && depends_on_rows(e)
+}
+
+/// Whether a node is an aggregate that can fail, as a sum of floats can.
+fn may_overflow(e: &Expr) -> bool {
+    match aggregate_name(e) {
+        None | Some("count" | "min" | "max") => false,
+        Some("sum" | "avg") => !matches!(e.ty.oid, Oid::INT8 | Oid::NUMERIC),
+        Some(_) => true,
+    }
+}
+
+/// `None`: the node is no aggregate. The name of a user-defined one is empty.
+fn aggregate_name(e: &Expr) -> Option<&'static str> {
+    let ExprKind::Aggregate(call) = &e.kind else { return None };
+    Some(Registry::get().proc(call.function).map_or("", |row| row.name))
 }
 
 fn reads_level(e: &Expr, level: u16) -> bool {
@@ -294,10 +315,7 @@ pub fn split_equality(condition: &Expr) -> Option<(&Expr, &Expr)> {
 /// Whether an expression over aggregates is null when there are no rows.
 fn is_null_without_rows(e: &Expr) -> bool {
     match &e.kind {
-        ExprKind::Aggregate(call) => {
-            let name = Registry::get().proc(call.function).map_or("", |row| row.name);
-            matches!(name, "sum" | "avg" | "min" | "max")
-        }
+        ExprKind::Aggregate(_) => matches!(aggregate_name(e), Some("sum" | "avg" | "min" | "max")),
         ExprKind::Call { function, args, .. } => {
             let is_strict = Registry::get().proc(*function).is_some_and(|row| row.strict);
             is_strict && !has_volatile(e) && args.iter().any(is_null_without_rows)
@@ -307,30 +325,30 @@ fn is_null_without_rows(e: &Expr) -> bool {
     }
 }
 
-/// The value of `count(…)` or `coalesce(sum(…), 0)` when there are no rows. With rows, neither is null.
-fn value_without_rows(e: &Expr) -> Option<Expr> {
-    let is_total = |aggregate: &Expr| {
-        let mut is_total = matches!(aggregate.kind, ExprKind::Aggregate(_));
-        aggregate.for_each_child(&mut |operand| is_total &= !needs_guards(operand));
-        is_total
-    };
-    match &e.kind {
-        ExprKind::Aggregate(call) if Registry::get().proc(call.function)?.name == "count" && is_total(e) => {
-            Some(Expr::constant(Datum::Int8(0), e.ty))
-        }
-        ExprKind::Cast { arg, .. } if (arg.ty.oid, e.ty.oid) == (Oid::INT8, Oid::INT4) => {
-            matches!(arg.kind, ExprKind::Aggregate(_)).then(|| value_without_rows(arg))??;
-            Some(Expr::constant(Datum::Int4(0), e.ty))
-        }
-        ExprKind::Coalesce(items) => match &items[..] {
-            [value, default] if is_total(value) && is_null_without_rows(value) => {
-                let is_computed = |e: &Expr| !matches!(e.kind, ExprKind::Const(_) | ExprKind::Cast { .. });
-                (!rewrite::any(default, &is_computed)).then(|| default.clone())
-            }
-            _ => None,
-        },
-        _ => None,
+/// Splits an expression over aggregates into what is computed for each group, and the rest over `OUTPUTS`, which is computed only for
+/// the rows that ask. `None`: the rest would read something else.
+fn split_output(output: &Expr) -> Option<(Vec<Expr>, Expr)> {
+    if is_null_without_rows(output) && !rewrite::any(output, &may_reject) {
+        return Some((vec![output.clone()], Expr::column(OUTPUTS, 1, output.ty)));
     }
+    let (mut aggregates, mut rest) = (vec![], output.clone());
+    let mut as_output = |e: &Expr| {
+        let Some(name) = aggregate_name(e) else { return Ok(None) };
+        aggregates.push(e.clone());
+        let column = Expr::column(OUTPUTS, aggregates.len() as i16, e.ty);
+        Ok(Some(match name {
+            "count" => {
+                Expr::new(ExprKind::Coalesce(vec![column, Expr::constant(Datum::Int8(0), e.ty)]), e.ty)
+            }
+            _ => column,
+        }))
+    };
+    rewrite::replace(&mut rest, &mut as_output).ok()?;
+    let is_foreign = |e: &Expr| match e.kind {
+        ExprKind::Column(column) => column.range != OUTPUTS,
+        _ => matches!(e.kind, ExprKind::Subquery(_) | ExprKind::SetCall { .. }),
+    };
+    (!rewrite::any(&rest, &is_foreign)).then_some((aggregates, rest))
 }
 
 /// Returns the range of a table's column that is declared NOT NULL.

@@ -11,7 +11,7 @@ use crate::Result;
 use crate::bind::conjuncts_of;
 use crate::expr::EvalContext;
 use crate::ir::expand::FIRST_MADE;
-use crate::ir::{CteBody, Expr, FromItem, FromKind, GivenSlot, Properties, Query, Rewrite};
+use crate::ir::{CteBody, Expr, FromItem, FromKind, GivenSlot, JoinKind, Properties, Query, Rewrite};
 use crate::table::TableCodec;
 
 /// Joins of one statement that are planned for the row executor.
@@ -60,6 +60,18 @@ fn reads_many_rows(query: &Query, sizes: Sizes<'_>, eval: &EvalContext<'_>) -> R
         }
     }
     Ok(rows > SMALL_JOB)
+}
+
+/// Whether FROM has a left join, a function or a lateral subquery.
+fn has_dependent_item(query: &Query) -> bool {
+    fn has_left_join(item: &FromItem) -> bool {
+        let FromItem::Join { kind, left, right, .. } = item else { return false };
+        *kind == JoinKind::Left || has_left_join(left) || has_left_join(right)
+    }
+    let is_lateral = |kind: &FromKind| {
+        matches!(kind, FromKind::Functions { .. } | FromKind::Subquery { lateral: true, .. })
+    };
+    query.from.iter().any(has_left_join) || query.ranges.iter().any(|entry| is_lateral(&entry.kind))
 }
 
 struct Mixer<'m> {
@@ -128,6 +140,13 @@ impl Mixer<'_> {
             |e: &Expr| is_computable(e, &Query::default()) && !has_call(e) && can_move(e.properties(catalog));
         let (filter, staying): (Vec<Expr>, Vec<Expr>) =
             rest.filter.take().iter().flat_map(conjuncts_of).cloned().partition(goes);
+        // It would run for each joined row, not before an outer join or a lateral item.
+        if rest.limit.is_none()
+            && staying.iter().any(|e| !e.properties(catalog).allows(Rewrite::Prefetch))
+            && has_dependent_item(&rest)
+        {
+            return Ok(None);
+        }
         let mut part =
             Query { from: std::mem::take(&mut rest.from), filter: all_of(filter), ..Query::default() };
         if staying.is_empty() && rest.windows.is_empty() && rest.order_by.iter().all(|key| goes(&key.expr)) {

@@ -299,7 +299,7 @@ fn plan(planner: &Planner<'_>, query: &Query, given: usize, demand: Demand) -> R
     let sorted_by = rest.order_by.len();
     sort_by_distinct_keys(&mut rest);
     let Some(mut join) = Join::take(&mut rest, catalog, given, planner.params)? else { return Ok(None) };
-    if sample.is_some() && join.items.len() > 1 {
+    if (sample.is_some() && join.items.len() > 1) || locking::locks_too_early(&join) {
         return Ok(None);
     }
     join.sample = sample;

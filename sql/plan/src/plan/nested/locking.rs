@@ -1,8 +1,9 @@
 //! Subqueries that lock rows, below a LIMIT. A subquery gives all its rows at once in the row executor, so it could lock more than
 //! the LIMIT reaches. Two forms cannot, and job queues poll with both.
 
+use super::from::{Item, Join};
 use crate::bind::conjuncts_of;
-use crate::ir::{ExprKind, FromKind, Query, SubqueryKind};
+use crate::ir::{Expr, ExprKind, FromKind, Query, SubqueryKind, rewrite};
 use crate::registry::Registry;
 
 /// What a query's locking subqueries require of its plan.
@@ -16,6 +17,9 @@ pub(super) enum LockedBelowLimit {
 
 impl LockedBelowLimit {
     pub(super) fn of(query: &Query) -> LockedBelowLimit {
+        if stops_locking_subquery(query) {
+            return LockedBelowLimit::NeedsBatch;
+        }
         if query.limit.is_none() {
             return LockedBelowLimit::Nothing;
         }
@@ -27,6 +31,31 @@ impl LockedBelowLimit {
             _ => LockedBelowLimit::NeedsBatch,
         }
     }
+}
+
+/// Whether a lateral subquery would lock rows for those that a predicate with a subquery or a call rejects. These run after the join.
+pub(super) fn locks_too_early(join: &Join) -> bool {
+    let is_locking = |item: &Item| {
+        item.needs != 0
+            && matches!(&item.entry.kind, FromKind::Subquery { query, .. } if locking_queries(query) > 0)
+    };
+    join.late.is_some() && join.items.iter().any(is_locking)
+}
+
+/// EXISTS stops after one row as a LIMIT does, and a correlated IN after the row that decides it.
+fn stops_locking_subquery(query: &Query) -> bool {
+    let is_one = |e: &Expr| match &e.kind {
+        ExprKind::Subquery(it) if matches!(it.kind, SubqueryKind::Exists) => {
+            locking_queries(&it.query) > usize::from(!it.query.locking.is_empty())
+        }
+        ExprKind::Subquery(it) if matches!(it.kind, SubqueryKind::Quantified { .. }) => {
+            locking_queries(&it.query) > 0 && it.query.is_correlated()
+        }
+        _ => false,
+    };
+    let mut found = false;
+    query.for_each_expr(&mut |e| found |= rewrite::any(e, &is_one));
+    found
 }
 
 /// Counts the query itself too.
