@@ -19,6 +19,18 @@ use super::tally::Tally;
 
 /// The executor that the planner chooses, DataFusion's for everything, and boundaries between the two at random places.
 pub(super) const EXECUTORS: [&str; 3] = ["auto", "batch", "random"];
+/// The kind whose grammar does not avoid all side effects that depend on PostgreSQL's plan. Its cases also run without each of
+/// these groups of methods, and count only if PostgreSQL answers the same every time.
+const PLAN_DEPENDENT_KIND: &str = "effects";
+const DISABLED_METHODS: [&[&str]; 5] = [
+    &["hashjoin", "mergejoin", "material", "hashagg"],
+    &["nestloop", "mergejoin", "sort"],
+    &["nestloop", "hashjoin"],
+    &["seqscan", "bitmapscan"],
+    &["indexscan", "bitmapscan"],
+];
+const REFERENCE_SETTINGS: &str =
+    "SET jit = off; SET max_parallel_workers_per_gather = 0; SET enable_memoize = off";
 /// Cases between two VACUUMs of PostgreSQL, whose tables fill with rows that were rolled back.
 const VACUUM_INTERVAL: usize = 200;
 /// Rows or notices that are shown from the first difference on.
@@ -36,7 +48,7 @@ pub struct Sizes {
     #[arg(
         long,
         value_delimiter = ',',
-        default_value = "volatile,settings,triggers,sorts,locks,values,ddl,joins,paths"
+        default_value = "volatile,effects,settings,triggers,sorts,locks,values,ddl,joins,paths"
     )]
     kinds: Vec<String>,
     /// The directory of the grammars and their schema.
@@ -56,11 +68,16 @@ pub fn run(sizes: &Sizes, seed: u64, dir: &Path) -> Result<(), Box<dyn Error>> {
     node.arguments.clone_from(&sizes.start_args);
     let (node, postgres) = (Running::start(node)?, start_postgres(dir)?);
     let ours = |executor| Sessions::connect(node.target(), &format!("SET phantom.executor = {executor}"));
-    let mut servers = Servers {
-        reference: Sessions::connect(
+    let without = |methods: &[&str]| {
+        let disabled = methods.iter().map(|method| format!("; SET enable_{method} = off"));
+        Sessions::connect(
             &postgres.target,
-            "SET jit = off; SET max_parallel_workers_per_gather = 0; SET enable_memoize = off",
-        )?,
+            &disabled.fold(REFERENCE_SETTINGS.to_owned(), |all, one| all + &one),
+        )
+    };
+    let mut servers = Servers {
+        reference: Sessions::connect(&postgres.target, REFERENCE_SETTINGS)?,
+        other_plans: DISABLED_METHODS.into_iter().map(without).collect::<Result<_, _>>()?,
         ours: [ours(EXECUTORS[0])?, ours(EXECUTORS[1])?, ours(EXECUTORS[2])?],
     };
     let read = |name: &str| {
@@ -97,6 +114,8 @@ pub fn run(sizes: &Sizes, seed: u64, dir: &Path) -> Result<(), Box<dyn Error>> {
 
 struct Servers {
     reference: Sessions,
+    /// PostgreSQL, for each of `DISABLED_METHODS`.
+    other_plans: Vec<Sessions>,
     /// For each of `EXECUTORS`.
     ours: [Sessions; EXECUTORS.len()],
 }
@@ -116,6 +135,7 @@ impl Servers {
         mut next: impl FnMut() -> String,
     ) -> Result<bool, String> {
         let (mut differences, mut statements, mut with_rows, mut failing, mut skipped) = (vec![], 0, 0, 0, 0);
+        let mut plan_dependent = 0;
         for number in 1..=sizes.cases {
             let case = next();
             let lost = |error: WireError| format!("{case}\n  {error}");
@@ -132,6 +152,10 @@ impl Servers {
             if sqlstate.is_some_and(|code| code.starts_with("42") && code != "42501") {
                 return Err(format!("{case}\n  the grammar is wrong: {}", self.reference.last_error));
             }
+            if kind == PLAN_DEPENDENT_KIND && self.depends_on_plan(&case, &expected).map_err(lost)? {
+                plan_dependent += 1;
+                continue;
+            }
             statements += expected.len();
             failing += usize::from(sqlstate.is_some());
             with_rows += usize::from(expected.iter().any(|step| step.results.len() > 1));
@@ -143,9 +167,18 @@ impl Servers {
         differences.iter().take(sizes.show).for_each(|(_, report)| say(report));
         say(&format!(
             "{kind}: {all} cases of {statements} statements; {with_rows} with rows, {failing} with an error, \
-             {skipped} that PostgreSQL does not support; {differing} differ"
+             {skipped} that PostgreSQL does not support, {plan_dependent} that depend on its plan; {differing} differ"
         ));
         Ok(differing == 0 && with_rows * 2 >= all)
+    }
+
+    fn depends_on_plan(&mut self, case: &str, expected: &[Outcome]) -> Result<bool, WireError> {
+        for sessions in &mut self.other_plans {
+            if sessions.run(case)? != expected {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// The first step that differs, in the first executor that has one.
