@@ -15,7 +15,8 @@ export default defineConfig({
     launchOptions: { executablePath: process.env.CHROMIUM ?? '/usr/bin/chromium' },
   },
   projects: [
-    { name: 'tests', testMatch: '*.spec.ts' },
+    { name: 'tests', testMatch: '*.spec.ts', grep: /^(?!.*@full)/ },
+    { name: 'full', testMatch: '*.spec.ts', grep: /@full/ },
     { name: 'screenshots', testMatch: 'screenshots.ts', timeout: 900_000 },
     { name: 'responsiveness', testMatch: 'responsiveness.ts', timeout: 900_000 },
   ],

@@ -4,10 +4,11 @@
 #   run.sh build                  rewrites dist and src/api/schema.d.ts
 #   run.sh lint                   eslint, svelte-check and prettier; checks that the generated files are current
 #   run.sh test PHANTOMDB [ARG…]  the browser tests; further arguments go to Playwright
+#   run.sh full PHANTOMDB [ARG…]  the further browser tests of make test-full
 #   run.sh screenshots PHANTOMDB  renews docs/images
 #   run.sh responsiveness PHANTOMDB
 set -eu
-command=${1:?usage: run.sh build | lint | test PHANTOMDB | screenshots PHANTOMDB | responsiveness PHANTOMDB}
+command=${1:?usage: run.sh build | lint | test PHANTOMDB | full PHANTOMDB | screenshots PHANTOMDB | responsiveness PHANTOMDB}
 if [ $# -gt 1 ]; then
     PHANTOMDB=$(realpath "$2")
     export PHANTOMDB
@@ -46,6 +47,6 @@ case $command in
             { echo "console: the generated files are out of date; run make console" >&2; exit 1; }
         ;;
     test) playwright test --project=tests "$@" ;;
-    screenshots | responsiveness) playwright test --project="$command" "$@" ;;
+    full | screenshots | responsiveness) playwright test --project="$command" "$@" ;;
     *) echo "run.sh: unknown command $command" >&2; exit 1 ;;
 esac

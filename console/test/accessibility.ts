@@ -1,9 +1,11 @@
 import { expect, type Page } from '@playwright/test';
 import axe from 'axe-core';
 
+export const PHONE = { width: 390, height: 780 };
+
 /**
  * Only colors differ between the themes, so the dark one is checked for contrast alone. If `CONSOLE_PICTURES` names a directory, a
- * page with a `name` is saved there in both themes.
+ * page with a `name` is saved there in both themes, also at a phone's width.
  */
 export async function expectAccessible(page: Page, name?: string): Promise<void> {
   if (!(await page.evaluate(() => 'axe' in window))) await page.evaluate(`(() => { ${axe.source} })(), 0`);
@@ -23,6 +25,14 @@ export async function expectAccessible(page: Page, name?: string): Promise<void>
       );
     }, options);
     expect.soft(violations, `${name ?? page.url()}, ${colorScheme}`).toEqual([]);
-    if (name && pictures) await page.screenshot({ path: `${pictures}/${name}-${colorScheme}.png`, caret: 'initial' });
+    if (name && pictures) await savePictures(page, `${pictures}/${name}-${colorScheme}`);
   }
+}
+
+async function savePictures(page: Page, path: string): Promise<void> {
+  const size = page.viewportSize() ?? PHONE;
+  await page.screenshot({ path: `${path}.png`, caret: 'initial' });
+  await page.setViewportSize(PHONE);
+  await page.screenshot({ path: `${path}-phone.png`, caret: 'initial' });
+  await page.setViewportSize(size);
 }

@@ -29,14 +29,17 @@ export class Cluster {
     this.#connect = find(/connect +(\S+)/);
     this.console = find(/console +(\S+)/);
     this.password = find(/postgres:(\w+)@/);
-    this.origins = [1, 2, 3].map((id) => find(new RegExp(`node ${id} .* HTTP (\\S+)`)));
+    this.origins = Array.from(banner.matchAll(/ HTTP +(http\S+)/g), ([, origin]) => origin);
   }
 
-  static async start(options: string[]): Promise<Cluster> {
+  static async start(options: string[], environment: Record<string, string> = {}): Promise<Cluster> {
     const binary = process.env.PHANTOMDB;
     if (!binary) throw new Error('PHANTOMDB must name the server; run.sh sets it');
     const ports = ['--sql-addr', '127.0.0.1:0', '--http-addr', '127.0.0.1:0'];
-    const demo = spawn(binary, ['demo', '--nodes', '3', ...ports, ...options], { stdio: ['pipe', 'pipe', 'inherit'] });
+    const demo = spawn(binary, ['demo', '--nodes', '3', ...ports, ...options], {
+      stdio: ['pipe', 'pipe', 'inherit'],
+      env: { ...process.env, ...environment },
+    });
     process.once('exit', () => demo.kill());
     let banner = '';
     for await (const line of createInterface(demo.stdout)) {
@@ -54,6 +57,12 @@ export class Cluster {
 
   async stop(): Promise<void> {
     if (this.#demo.kill()) await once(this.#demo, 'exit');
+  }
+
+  /** The same database through each node. */
+  throughEach(name: string): Database[] {
+    const [, before, hosts, after] = /^(.*@)(.*)\/postgres(\?.*)$/.exec(this.#connect) ?? [];
+    return hosts.split(',').map((host) => new Database(name, `${before}${host}/${name}${after}`));
   }
 
   database(name: string): Database {

@@ -9,6 +9,9 @@ export { expect };
 
 export const HOSTILE = `=cmd()<img src=x onerror=alert(1)>"';--`;
 
+/** Only `make test-full` runs a test with these details. */
+export const FULL = { tag: '@full' };
+
 /** The values of a form by label: a text, the state of a checkbox, or in an array the label of an option. */
 type Values = Record<string, string | boolean | [string]>;
 
@@ -81,6 +84,19 @@ export class Console {
     await this.click(button, within);
     await this.fill(values);
     await this.confirm(sql);
+  }
+
+  /** Runs the action that the dialog shows, which must fail with this text. */
+  async refused(text: string): Promise<void> {
+    await this.click('Run', this.dialog);
+    await expect(this.dialog.getByRole('alert')).toContainText(text);
+  }
+
+  /** Stages a value in a cell of the grid. */
+  async edit(row: number, column: number, value: string): Promise<void> {
+    await this.cell(row, column).dblclick();
+    await this.dialog.getByRole('textbox').fill(value);
+    await this.click('Stage');
   }
 
   async drop(name: string, content: Buffer): Promise<void> {
@@ -161,6 +177,10 @@ export class Console {
     return this.panel(panel).getByRole('row').filter({ hasText: text });
   }
 
+  get consequences(): Locator {
+    return this.dialog.getByRole('list', { name: 'Consequences' }).getByRole('listitem');
+  }
+
   get cells(): Locator {
     return this.page.getByRole('gridcell');
   }
@@ -207,7 +227,8 @@ export const test = base.extend<TestFixtures, WorkerFixtures>({
         problems.push(`request to ${origin}`);
     });
     page.on('framenavigated', (frame) => {
-      if (!cluster.origins.includes(new URL(frame.url()).origin)) problems.push(`navigation to ${frame.url()}`);
+      if (!cluster.origins.includes(new URL(frame.url()).origin.replace('https:', 'http:')))
+        problems.push(`navigation to ${frame.url()}`);
     });
     await page.addInitScript(() =>
       addEventListener('securitypolicyviolation', (event) =>

@@ -1,11 +1,15 @@
 // Functions that need neither a browser nor a server.
 
 import { expect, test } from '@playwright/test';
-import { pointAt, pointBefore, tableOf } from '../src/screens/backups/points.ts';
+import { extended, pointAt, pointBefore, tablesOf } from '../src/screens/backups/points.ts';
 import { plot } from '../src/screens/chart/series.ts';
 import { hotRanges } from '../src/screens/cluster/load.ts';
+import { readNumbers } from '../src/screens/data/numbers.ts';
+import { merge } from '../src/screens/query/merge.ts';
 import { format } from '../src/sql/format.ts';
 import { indented } from '../src/sql/json.ts';
+import { statementAt } from '../src/sql/split.ts';
+import { parseTime } from '../src/sql/time.ts';
 import { parseCells } from '../src/ui/clipboard.ts';
 
 test('cells are read as spreadsheets write them', () => {
@@ -67,5 +71,54 @@ test('a restore point is never in a gap, nor after the loss', () => {
     { time: 39_000 },
     ofBackup,
   ]);
-  expect(tableOf(loss)).toEqual({ schema: 'shop', name: 'a."B' });
+  expect(extended(backups, 35_000).map(({ until }) => until)).toEqual([20_000, 35_000]);
+});
+
+test('a loss has each table that its statement names, and no guessed schema', () => {
+  const tables = (statement: string): string[][] =>
+    tablesOf({ statement, role: '', time: 0 }).map(({ schema, name }) => [schema, name]);
+  expect(tables('drop table if exists Shop."a.""B", db.s.t , u cascade')).toEqual([
+    ['shop', 'a."B'],
+    ['s', 't'],
+    ['', 'u'],
+  ]);
+  expect(tables('TRUNCATE ONLY a, b * RESTART IDENTITY')).toEqual([
+    ['', 'a'],
+    ['', 'b'],
+  ]);
+  expect(tables('DROP SCHEMA IF EXISTS "A", b CASCADE')).toEqual([
+    ['A', ''],
+    ['b', ''],
+  ]);
+});
+
+test('the cursor belongs to the statement of its line, or to the one below its comment', () => {
+  const at = (script: string): string | undefined => statementAt(script.replace('|', ''), script.indexOf('|'))?.text;
+  for (const script of ['a;\n| b', 'a;\n-- w|hy\nb', 'a;\n|\nb', 'a; /* | */ b', 'a;|b', 'a; b;\n|\n', 'a; b| ; c'])
+    expect(at(script), script).toBe('b');
+  for (const script of ['| a; b', 'a;| b', 'a; -- w|hy\nb', 'a\n|;\nb']) expect(at(script), script).toBe('a');
+  expect(at('a;\n-- b|')).toBeUndefined();
+});
+
+test('pasted numbers are read as the import reads them', () => {
+  const columns = ['money', 'numeric', 'text'].map((base) => ({ name: base, base }));
+  const read = (text: string, isExact = false): string => readNumbers(parseCells(text), columns, isExact).join(' ');
+  expect(read('1,50\t1.234\t1,50')).toBe('1.50,1234,1,50');
+  expect(read('($1,234.50)\t12,34,567\n-€3\tNaN')).toBe('-1234.50,1234567 -3,NaN');
+  expect(read('1\u00a0234,5 €\t,5e3')).toBe('1234.5,0.5e3');
+  expect(read('$1.00\t1.234', true)).toBe('1.00,1.234');
+  expect(() => read('1,234')).toThrow('can mean 1234 or 1.234');
+  expect(() => read('1,5\n1.5')).toThrow('both');
+  expect(() => read('1,2,3')).toThrow('not a number');
+});
+
+test('the texts of two pages are merged without a loss', () => {
+  expect(merge(['a1', 'b'], ['a', 'b'], ['a2', 'b'])).toEqual(['a2', 'b', 'a1']);
+  expect(merge(['a1', 'b'], ['a', 'b'], ['a', 'b2'])).toEqual(['b2', 'a1']);
+  expect(merge(['a', 'a', 'c'], ['a', 'a'], ['a'])).toEqual(['a', 'c']);
+});
+
+test('a time without a zone is in UTC', () => {
+  const times = ['2025-01-02', '2025-01-02 00:00', '2025-01-02 02:00:00.000+02', '2025-01-02T00:00:00Z'];
+  expect(times.map(parseTime)).toEqual(times.map(() => Date.UTC(2025, 0, 2)));
 });

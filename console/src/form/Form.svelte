@@ -13,9 +13,10 @@
     /** The fields offer what these have loaded. */
     resources?: Resource<unknown>[];
     wide?: boolean;
+    placeholder?: string;
     children: Snippet;
   }
-  let { statements, needs = [], resources = [], wide, children, ...action }: Props = $props();
+  let { statements, needs = [], resources = [], wide, placeholder, children, ...action }: Props = $props();
 
   const steps = $derived(
     needs.every(Boolean) ? statements.flatMap((sql) => (!sql ? [] : typeof sql === 'string' ? { sql } : sql)) : [],
@@ -23,7 +24,12 @@
   const failure = $derived(resources.find(({ error }) => error)?.error);
 </script>
 
-<Confirm action={{ ...action, steps }} {wide} onclose={() => (pending.form = undefined)}>
+<Confirm
+  action={{ verify: pending.form?.verify, ...action, steps }}
+  {wide}
+  {placeholder}
+  onclose={() => (pending.form = undefined)}
+>
   {#if failure}<div class="whole"><ErrorBox error={failure} /></div>{/if}
   {@render children()}
 </Confirm>

@@ -3,7 +3,6 @@
 export { default as Check } from './Check.svelte';
 export { default as Checks } from './Checks.svelte';
 export { default as Code } from './Code.svelte';
-export { default as Drop } from './Drop.svelte';
 export { default as Field } from './Field.svelte';
 export { default as Form } from './Form.svelte';
 export { default as Name } from './Name.svelte';

@@ -29,7 +29,7 @@
   );
   let isSearching = $state(false);
   // The next login may be another person's.
-  onDestroy(() => ([pending.form, pending.notices] = [undefined, []]));
+  onDestroy(() => pending.clear());
 
   function onkeydown(event: KeyboardEvent): void {
     if (event.key !== 'k' || !(event.ctrlKey || event.metaKey)) return;
@@ -92,14 +92,14 @@
 {#if isSearching}<Palette onclose={() => (isSearching = false)} />{/if}
 {#if pending.action}<Confirm action={pending.action} onclose={() => (pending.action = undefined)} />{/if}
 {#if pending.form}<pending.form.component {...pending.form.props} />{/if}
-{#if pending.notices.length}
+{#if pending.report}
   <section class="notices card stack padded" aria-label="Notices">
     <div class="row">
-      <h2 class="grow">Done, with notices</h2>
-      <button class="small" onclick={() => (pending.notices = [])}>Dismiss</button>
+      <h2 class="grow">{pending.report.title}</h2>
+      <button class="small" onclick={() => (pending.report = undefined)}>Dismiss</button>
     </div>
     <div role="status">
-      {#each pending.notices as notice, at (at)}<p>{notice}</p>{/each}
+      {#each pending.report.lines as notice, at (at)}<p>{notice}</p>{/each}
     </div>
   </section>
 {/if}
@@ -121,7 +121,7 @@
   .frame {
     display: grid;
     grid-template: 48px minmax(0, 1fr) / 220px minmax(0, 1fr);
-    height: 100vh;
+    height: 100dvh;
   }
   nav {
     display: flex;
@@ -192,6 +192,32 @@
     }
     .wide {
       display: none;
+    }
+  }
+  @media (width < 640px) {
+    .frame {
+      grid-template: 40px auto minmax(0, 1fr) / minmax(0, 1fr);
+    }
+    nav {
+      flex-direction: row;
+      grid-row: auto;
+      align-items: center;
+      gap: 0;
+      padding: 0 4px;
+      border-right: 0;
+    }
+    .brand {
+      display: none;
+    }
+    .item {
+      flex: 1;
+      justify-content: center;
+      padding: 8px 6px;
+    }
+    header {
+      flex-wrap: wrap;
+      gap: 4px 8px;
+      padding: 6px 12px;
     }
   }
 </style>

@@ -64,7 +64,7 @@
     background: var(--panel);
   }
   form {
-    width: 360px;
+    width: min(360px, 100vw - 24px);
     padding: 28px;
     background: var(--ground);
   }

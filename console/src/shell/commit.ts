@@ -3,7 +3,9 @@
 import { SvelteMap } from 'svelte/reactivity';
 import { ApiError, diagnostic } from '../api/http';
 import { withSession, type Session } from '../api/session';
+import { runsAlone } from '../sql/locks';
 import type { Action, Step } from '../state/action.svelte';
+import { Conflict } from '../state/conflict';
 import { login } from '../state/login.svelte';
 
 /** The transaction with this commit mark may or may not have committed. */
@@ -28,24 +30,38 @@ export function isInDoubt(database: string, action: Action): boolean {
 
 function notSaved(failure: unknown): ApiError {
   const fields = diagnostic(failure);
-  return new ApiError({ ...fields, hint: `Nothing was saved. ${fields.hint ?? ''}`.trim() });
+  const hint = `Nothing was saved. ${fields.hint ?? ''}`.trim();
+  return failure instanceof Conflict ? new Conflict(fields.message, hint) : new ApiError({ ...fields, hint });
 }
 
-/** An action that is in doubt does not run again: only its outcome is looked up. Returns the notices of the steps. */
-export async function runAction(session: Session, action: Action): Promise<string[]> {
-  const { steps, isTransaction } = action;
+function needsTransaction({ steps, isTransaction, verify, objections }: Action): boolean {
+  if (isTransaction || objections || steps.length > 1 || steps[0].rows) return true;
+  return !!verify && !runsAlone(steps[0].sql);
+}
+
+/**
+ * An action that is in doubt does not run again: only its outcome is looked up. Returns the notices of the steps. After `stop`, no
+ * further statement begins.
+ */
+export async function runAction(session: Session, action: Action, stop: AbortSignal): Promise<string[]> {
   const key = keyOf(session.database, action);
   const doubt = doubts.get(key);
   if (doubt) return resolve(session.database, key, doubt).then(() => []);
-  if (!isTransaction && steps.length === 1) return runStep(session, steps[0]);
+  await action.verify?.().catch((failure: unknown) => Promise.reject(notSaved(failure)));
+  stop.addEventListener('abort', () => void session.cancel());
+  if (!needsTransaction(action)) return runStep(session, action.steps[0], stop);
   const markedAt = Date.now();
   // `randomUUID` does not exist on an insecure origin.
   const mark = crypto.getRandomValues(new Uint32Array(4)).join('-');
   const notices: string[] = [];
   try {
     await session.execute('BEGIN');
-    for (const step of steps) notices.push(...(await runStep(session, step)));
+    for (const step of action.steps) notices.push(...(await runStep(session, step, stop)));
+    // The steps hold their locks now, so nobody can change their objects between this check and the commit.
+    await action.verify?.();
+    if (action.objections) await refuseOn(session, action.objections);
     await session.execute('SELECT pg_catalog.pg_commit_mark($1)', [mark]);
+    stop.throwIfAborted();
   } catch (failure) {
     throw notSaved(failure);
   }
@@ -53,6 +69,12 @@ export async function runAction(session: Session, action: Action): Promise<strin
     .execute('COMMIT')
     .catch((failure: unknown) => resolve(session.database, key, { mark, markedAt, failure }));
   return notices;
+}
+
+async function refuseOn(session: Session, objections: string): Promise<void> {
+  await session.execute('SET LOCAL search_path = pg_catalog');
+  const { rows } = await session.execute(objections);
+  if (rows.length) throw new Error(rows.join('\n'));
 }
 
 /** Returns if the transaction has committed. */
@@ -68,10 +90,12 @@ async function resolve(database: string, key: string, doubt: Doubt): Promise<voi
   throw new Error('It is too late to find out whether the changes were saved. Check before you repeat them.');
 }
 
-async function runStep(session: Session, { sql, oneRow }: Step): Promise<string[]> {
+async function runStep(session: Session, { sql, rows: expected }: Step, stop: AbortSignal): Promise<string[]> {
+  stop.throwIfAborted();
   const { tag, rows, notices, error } = await session.change({ sql, params: [] });
   if (error) throw new ApiError(error);
-  if (oneRow && !tag.endsWith(' 1')) throw new Error('A row has changed since it was loaded, or a policy protects it.');
+  if (expected && !tag.endsWith(` ${expected.length}`))
+    throw new Conflict(`${expected.join(' or ')} has changed since it was loaded, or a policy protects it.`);
   // Administration functions report a failure by returning false.
   if (rows[0]?.[0] === 'f') throw new Error(notices[0] ?? 'The function returned false.');
   return notices;

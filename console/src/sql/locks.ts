@@ -33,6 +33,11 @@ function outline(sql: string): string {
     .replaceAll(' . ', '.');
 }
 
+/** Whether the statement cannot run in a transaction block, or is online only outside one. */
+export function runsAlone(sql: string): boolean {
+  return /^(create (unique )?|drop )index concurrently /.test(outline(sql)) || blocking([sql]) === 'rewrite';
+}
+
 /** Several statements share a transaction, in which no table is rewritten online. */
 export function blocking(statements: string[]): Level {
   const levels = statements.map(outline).map((text) => RULES.find(([rule]) => rule.test(text))?.[1] ?? 'everything');

@@ -82,10 +82,20 @@ export function split(script: string): Statement[] {
   return statements;
 }
 
-/** The statement that contains the cursor, or else the nearest one before it. */
+/**
+ * The statement that the cursor belongs to. A statement has the rest of the line on which it ends, and the comments and blank lines
+ * above it. The last one also has the blank lines below it.
+ */
 export function statementAt(script: string, cursor: number): Statement | undefined {
   const all = split(script);
-  return all.findLast((statement) => statement.from <= cursor) ?? all[0];
+  const at = all.findLastIndex(({ from }) => from <= cursor);
+  const [before, next] = [all[at], all.at(at + 1)];
+  if (!before) return next;
+  const textEnd = before.from + before.text.length;
+  const end = textEnd + (tokens(script.slice(textEnd, next?.from)).next().value?.to ?? 0);
+  const lineEnd = `${script}\n`.indexOf('\n', end);
+  if (cursor <= (next && next.from < lineEnd ? end : lineEnd)) return before;
+  return next ?? (script.slice(lineEnd).trim() ? undefined : before);
 }
 
 export function controlsTransaction(statement: Pick<Statement, 'text'>): boolean {

@@ -55,7 +55,7 @@
       step >= 86400
         ? { month: 'short', day: 'numeric' }
         : { timeStyle: step < 60 ? 'medium' : 'short', hourCycle: 'h23' };
-    return new Date(time * 1000).toLocaleString('en', options);
+    return new Date(time * 1000).toLocaleString('en', { ...options, timeZone: 'UTC' });
   }
 
   function create(target: HTMLElement): () => void {
@@ -73,6 +73,7 @@
       {
         width: target.clientWidth,
         height: HEIGHT,
+        tzDate: (time) => uPlot.tzDate(new Date(time * 1000), 'Etc/UTC'),
         legend: { show: false },
         padding: [8, 16, 0, 0],
         cursor: { y: false, sync: { key: 'charts' } },
@@ -137,9 +138,8 @@
   </figcaption>
   <div class="plot" style:height="{HEIGHT}px" bind:clientWidth={width}>
     {#if marked}<span class="mark clip">{marked}</span>{/if}
-    {#if hasData}<div class="grow" {@attach create}></div>{:else}<p class="empty">
-        No samples in this time range.
-      </p>{/if}
+    {#if hasData}<div class="grow" {@attach create}></div>
+      <span class="zone muted">UTC</span>{:else}<p class="empty">No samples in this time range.</p>{/if}
   </div>
 </figure>
 
@@ -169,6 +169,12 @@
     background: var(--panel);
     font-size: 12px;
     pointer-events: none;
+  }
+  .zone {
+    position: absolute;
+    bottom: 6px;
+    left: 12px;
+    font-size: 11px;
   }
   .plot {
     position: relative;

@@ -12,9 +12,10 @@
   import { HighlightStyle, bracketMatching, syntaxHighlighting } from '@codemirror/language';
   import { setDiagnostics } from '@codemirror/lint';
   import { searchKeymap } from '@codemirror/search';
-  import { EditorView, keymap, lineNumbers, placeholder } from '@codemirror/view';
+  import { Decoration, EditorView, keymap, lineNumbers, placeholder } from '@codemirror/view';
   import { tags } from '@lezer/highlight';
   import { untrack } from 'svelte';
+  import type { Statement } from '../sql/split';
   import { Resource } from '../state/resource.svelte';
   import { loadCompletion } from './completion';
   import { nextTask } from './task';
@@ -24,10 +25,12 @@
     text: string;
     /** The offset of an error. */
     error?: { at: number; message: string };
+    /** Returns the statement that would run, which the editor marks. */
+    toRun?: (text: string, selection: { from: number; to: number }) => Statement | undefined;
     /** Ctrl-Enter, or with Shift. */
     onrun?: (all: boolean) => void;
   }
-  let { text = $bindable(), error, onrun }: Props = $props();
+  let { text = $bindable(), error, toRun, onrun }: Props = $props();
 
   const dialect = SQLDialect.define({ ...PostgreSQL.spec, doubleDollarQuotedStrings: false });
   const highlight = HighlightStyle.define([
@@ -44,10 +47,18 @@
     '.cm-content': { padding: '8px 0', caretColor: 'var(--text) !important' },
     '.cm-gutters': { border: 'none', background: 'var(--ground)', color: 'var(--muted)' },
     '.cm-lineNumbers .cm-gutterElement': { minWidth: '40px', paddingRight: '8px' },
+    '.cm-to-run': { background: 'var(--panel)', boxShadow: '0 2px var(--accent)' },
     '.cm-placeholder': { color: 'var(--muted)' },
     '.cm-tooltip, .cm-panels': { border: '1px solid var(--border)', background: 'var(--panel)', color: 'var(--text)' },
     '.cm-tooltip-autocomplete ul li[aria-selected]': { background: 'var(--accent)', color: 'var(--ground)' },
     '.cm-button': { background: 'var(--ground)' },
+  });
+  const marking = EditorView.outerDecorations.compute(['doc', 'selection'], ({ doc, selection }) => {
+    const statement = toRun?.(doc.toString(), selection.main);
+    if (!statement) return Decoration.none;
+    return Decoration.set(
+      Decoration.mark({ class: 'cm-to-run' }).range(statement.from, statement.from + statement.text.length),
+    );
   });
   const names = new Resource(() => loadCompletion(dialect));
   let view = $state.raw<EditorView>();
@@ -83,7 +94,13 @@
           blur: (_, editor) => completionStatus(editor.state) === 'pending' && closeCompletion(editor),
         }),
         dialect.language.data.of({ autocomplete: (context: CompletionContext) => names.data?.(context) ?? null }),
-        [sql({ dialect, upperCaseKeywords: true }), syntaxHighlighting(highlight), theme, placeholder('SELECT …')],
+        [
+          sql({ dialect, upperCaseKeywords: true }),
+          syntaxHighlighting(highlight),
+          marking,
+          theme,
+          placeholder('SELECT …'),
+        ],
         EditorView.cspNonce.of(document.getElementById('csp')?.nonce ?? ''),
         EditorView.contentAttributes.of({ 'aria-label': 'SQL', tabindex: '0' }),
         EditorView.updateListener.of((update) => {

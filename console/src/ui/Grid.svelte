@@ -7,7 +7,7 @@
   import ArrowUpRight from '@lucide/svelte/icons/arrow-up-right';
   import type { Column, Value } from '../api/session';
   import { isNumeric, typeName } from '../sql/values';
-  import { readCells, writeCells } from './clipboard';
+  import { readCells, writeCells, type Pasted } from './clipboard';
 
   interface Props {
     columns: Column[];
@@ -23,7 +23,7 @@
     /** A character was typed at the cursor. */
     ontype?: (row: number, column: number, character: string) => void;
     /** Delete pastes one NULL. */
-    onpaste?: (cells: Value[][], into: Selection) => void;
+    onpaste?: (pasted: Pasted, into: Selection) => void;
     mark?: (row: number, column: number) => 'changed' | 'deleted' | 'added' | 'default' | undefined;
     link?: (row: number, column: number) => string | undefined;
   }
@@ -133,7 +133,8 @@
     };
     if (event.key === 'Enter' || event.key === 'F2') onopen(row, column);
     else if (event.key in moves) move(...moves[event.key], event.shiftKey);
-    else if (onpaste && (event.key === 'Delete' || event.key === 'Backspace')) onpaste([[null]], selection);
+    else if (onpaste && (event.key === 'Delete' || event.key === 'Backspace'))
+      onpaste({ cells: [[null]], isExact: true }, selection);
     else if (ontype && event.key.length === 1 && !event.ctrlKey && !event.metaKey) ontype(row, column, event.key);
     else return;
     event.preventDefault();

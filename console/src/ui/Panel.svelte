@@ -21,4 +21,10 @@
   header {
     min-height: 45px;
   }
+  @media (width < 640px) {
+    span {
+      flex-basis: 50%;
+      white-space: normal;
+    }
+  }
 </style>

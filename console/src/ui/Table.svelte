@@ -24,13 +24,16 @@
     id?: keyof T;
     /** The rows that are shown at first. */
     page?: number;
+    /** The LIMIT of the query for the rows. The table raises it when the user asks for more than it has. */
+    limit?: number;
   }
-  let { rows, columns, empty, id, page = 100 }: Props = $props();
+  let { rows, columns, empty, id, page = 100, limit = $bindable() }: Props = $props();
 
   const PAGE = 100;
   let sort = $state<{ at: number; sign: number }>();
   let more = $state(0);
-  const limit = $derived(page + more);
+  const shown = $derived(page + more);
+  const isCut = $derived(limit !== undefined && rows.length >= limit);
 
   const text = (row: T, { key }: TableColumn<T>): string | null => (key ? (row[key] as string | null) : null);
   const sorted = $derived.by(() => {
@@ -39,6 +42,11 @@
     const compare = (a: string, b: string): number => (column.format ? Number(a) - Number(b) : a.localeCompare(b));
     return rows.toSorted((a, b) => sign * compare(text(a, column) ?? '', text(b, column) ?? ''));
   });
+
+  function showMore(): void {
+    more += 5 * PAGE;
+    if (limit && isCut) limit = Math.max(limit, shown + 1);
+  }
 
   function sortBy(at: number): void {
     sort = { at, sign: sort?.at === at ? -sort.sign : columns[at].format ? -1 : 1 };
@@ -65,7 +73,7 @@
         </tr>
       </thead>
       <tbody>
-        {#each sorted.slice(0, limit) as row, index (id ? row[id] : index)}
+        {#each sorted.slice(0, shown) as row, index (id ? row[id] : index)}
           <tr>
             {#each columns as column, at (at)}
               {const value = $derived(text(row, column))}
@@ -86,9 +94,10 @@
       </tbody>
     </table>
   </div>
-  {#if rows.length > limit}
+  {#if rows.length > shown || isCut}
     <div class="footer">
-      {limit} of {rows.length} <button class="small" onclick={() => (more += 5 * PAGE)}>Show more</button>
+      {Math.min(shown, rows.length)} of {rows.length}{isCut ? ' or more' : ''}
+      <button class="small" onclick={showMore}>Show more</button>
     </div>
   {/if}
 {:else}
@@ -150,5 +159,11 @@
     width: 100%;
     min-width: 160px;
     max-width: 0;
+  }
+  /* On a phone, the buttons would cover most of their row. */
+  @media (width < 640px) {
+    .actions {
+      position: static;
+    }
   }
 </style>

@@ -11,8 +11,15 @@ export function writeCells(data: DataTransfer, columns: Column[], rows: Value[][
   data.setData(EXACT, JSON.stringify(rows));
 }
 
-export function readCells(data: DataTransfer): Value[][] {
-  return data.types.includes(EXACT) ? JSON.parse(data.getData(EXACT)) : parseCells(data.getData('text/plain'));
+export interface Pasted {
+  cells: Value[][];
+  /** The cells come from a grid, and so are PostgreSQL's text. */
+  isExact: boolean;
+}
+
+export function readCells(data: DataTransfer): Pasted {
+  const isExact = data.types.includes(EXACT);
+  return { cells: isExact ? JSON.parse(data.getData(EXACT)) : parseCells(data.getData('text/plain')), isExact };
 }
 
 /** An empty cell is NULL. A spreadsheet quotes only a cell that needs it, so other quotes are part of the value. */

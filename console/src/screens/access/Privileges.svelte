@@ -2,6 +2,7 @@
 <script lang="ts">
   import { entries, USER_RELATION, USER_SCHEMA, type Entry } from '../../api/catalog';
   import { openForm } from '../../state/action.svelte';
+  import { openCurrent } from '../../state/conflict';
   import { Resource } from '../../state/resource.svelte';
   import { href } from '../../state/route.svelte';
   import Loaded from '../../ui/Loaded.svelte';
@@ -37,14 +38,22 @@
       [role],
     ),
   );
-  const schemas = new Resource(() =>
+  const listSchemas = (): Promise<Entry[]> =>
     entries(
       `SELECT nspname AS name, pg_get_userbyid(nspowner) AS owner, ${OF_SCHEMA.map((it) => check('schema', 'n.oid', it)).join(', ')},
-         (SELECT json_agg(privilege_type) FROM aclexplode(coalesce(nspacl, acldefault('n', nspowner))) WHERE grantee = ${granteeOid('$1')}) AS direct
+         (SELECT json_agg(DISTINCT privilege_type) FROM aclexplode(coalesce(nspacl, acldefault('n', nspowner))) WHERE grantee = ${granteeOid('$1')}) AS direct
        FROM pg_namespace n WHERE ${USER_SCHEMA} ORDER BY 1`,
       [role],
-    ),
-  );
+    );
+  const schemas = new Resource(listSchemas);
+
+  function editSchema(listed: Entry): Promise<void> {
+    const read = async (): Promise<Entry | undefined> => (await listSchemas()).find(({ name }) => name === listed.name);
+    return openCurrent(`What ${role} is granted on ${listed.name}`, read, listed, SchemaGrants, (schema) => ({
+      role,
+      schema,
+    }));
+  }
 </script>
 
 {#snippet ofTable(table: Entry)}
@@ -56,9 +65,7 @@
       </a>{/if}
   </span>
 {/snippet}
-{#snippet ofSchema(schema: Entry)}<button class="small" onclick={() => openForm(SchemaGrants, { role, schema })}>
-    Grants
-  </button>{/snippet}
+{#snippet ofSchema(schema: Entry)}<button class="small" onclick={() => editSchema(schema)}> Grants </button>{/snippet}
 
 <Panel title="Table privileges of {role}" about="With those it inherits">
   {#snippet tools()}<Search label="Find tables" />{/snippet}

@@ -15,6 +15,7 @@
   import { clauses, identifier, identifiers, literal } from '../../sql/quote';
   import { Resource } from '../../state/resource.svelte';
   import { setParams } from '../../state/route.svelte';
+  import { keptMemberships } from './objections';
 
   let { entry }: { entry?: Entry } = $props();
 
@@ -50,12 +51,12 @@
   }
 
   const joined = $derived(identifiers(form.memberships.filter((it) => !old.memberships.includes(it))));
-  const left = $derived(identifiers(old.memberships.filter((it) => !form.memberships.includes(it))));
+  const left = $derived(old.memberships.filter((it) => !form.memberships.includes(it)));
   const statements = $derived([
     entry && form.name !== old.name && `ALTER ROLE ${identifier(old.name)} RENAME TO ${name}`,
     definition('') && { sql: definition(form.password), redacted: definition('***') },
     joined && `GRANT ${joined} TO ${name}`,
-    left && `REVOKE ${left} FROM ${name}`,
+    left.length > 0 && `REVOKE ${identifiers(left)} FROM ${name}`,
   ]);
 </script>
 
@@ -64,6 +65,7 @@
   {statements}
   needs={[form.name]}
   resources={[others]}
+  objections={left.length ? keptMemberships(form.name, left) : undefined}
   onDone={() => setParams({ role: form.name })}
 >
   <Field label="Name" bind:value={form.name} />

@@ -1,6 +1,7 @@
 <script lang="ts">
   import { entries, type Entry } from '../../api/catalog';
   import { openForm } from '../../state/action.svelte';
+  import { openCurrent } from '../../state/conflict';
   import { Resource } from '../../state/resource.svelte';
   import { setParams } from '../../state/route.svelte';
   import Badge from '../../ui/Badge.svelte';
@@ -12,14 +13,19 @@
 
   let { role }: { role: string } = $props();
 
-  const resource = new Resource(() =>
+  const list = (): Promise<Entry[]> =>
     entries(`
       SELECT rolname AS name, ${ATTRIBUTES.map(([key]) => key).join(', ')}, rolinherit,
         nullif(rolconnlimit, -1) AS connections, nullif(rolvaliduntil, 'infinity') AS until,
-        (SELECT string_agg(pg_get_userbyid(roleid), ', ') FROM pg_auth_members WHERE member = r.oid) AS groups,
-        (SELECT json_agg(pg_get_userbyid(roleid)) FROM pg_auth_members WHERE member = r.oid) AS memberships
-      FROM pg_roles r WHERE rolname !~ '^pg_' ORDER BY 1`),
-  );
+        (SELECT string_agg(DISTINCT pg_get_userbyid(roleid), ', ') FROM pg_auth_members WHERE member = r.oid) AS groups,
+        (SELECT json_agg(DISTINCT pg_get_userbyid(roleid)) FROM pg_auth_members WHERE member = r.oid) AS memberships
+      FROM pg_roles r WHERE rolname !~ '^pg_' ORDER BY 1`);
+  const resource = new Resource(list);
+
+  function edit(listed: Entry): Promise<void> {
+    const read = async (): Promise<Entry | undefined> => (await list()).find(({ name }) => name === listed.name);
+    return openCurrent(`The role ${listed.name}`, read, listed, Role, (entry) => ({ entry }));
+  }
 </script>
 
 {#snippet name({ name }: Entry)}<button
@@ -41,7 +47,7 @@
 {#snippet actions(entry: Entry)}
   {#if entry.name !== 'public'}
     <span class="row">
-      <button class="small" onclick={() => openForm(Role, { entry })}>Edit</button>
+      <button class="small" onclick={() => edit(entry)}>Edit</button>
       <button class="small" onclick={() => openForm(DropRole, { role: entry.name })}>Drop</button>
     </span>
   {/if}

@@ -2,6 +2,8 @@
   import type { Entry } from '../../api/catalog';
   import { Check, Checks, draft, Field, Form } from '../../form';
   import { grantee, identifier, type Optional } from '../../sql/quote';
+  import { inheritedIn } from './grants';
+  import { ofSchema } from './objections';
 
   let { role, schema }: { role: string; schema: Entry } = $props();
 
@@ -42,6 +44,8 @@
 <Form
   title="Privileges of {role} in {old.name}"
   {statements}
+  objections={ofSchema(old.name, role, old.direct, form.direct, form.verb, form.privileges)}
+  consequences={form.verb === 'REVOKE' ? inheritedIn(old.name, role, form.privileges) : undefined}
   note="A role needs USAGE on the schema to reach its tables, directly or through PUBLIC or another role."
 >
   <Checks label="Granted on the schema" choices={['USAGE', 'CREATE']} bind:chosen={form.direct} />

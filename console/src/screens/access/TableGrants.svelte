@@ -2,9 +2,11 @@
   import { attributes, type Entry } from '../../api/catalog';
   import { Form } from '../../form';
   import { grantee, identifier } from '../../sql/quote';
+  import { unchanged } from '../../state/conflict';
   import { Resource } from '../../state/resource.svelte';
   import { changeGrants, difference, OF_COLUMNS, OF_TABLES, WHOLE_TABLE, type Grants } from './changes';
   import { directGrants, missingSequences } from './grants';
+  import { ofTable } from './objections';
 
   let { role, table }: { role: string; table: Entry } = $props();
 
@@ -58,6 +60,8 @@
   wide
   {statements}
   resources={[resource]}
+  verify={unchanged(`What ${role} is granted on this table`, old, () => directGrants(table.oid, role))}
+  objections={old && wanted && ofTable(table.oid, role, old, wanted)}
   note="These are its direct grants. It also has those of PUBLIC and of the roles that it inherits from."
 >
   {#if wanted}

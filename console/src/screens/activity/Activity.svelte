@@ -1,6 +1,7 @@
 <script lang="ts">
   import CornerDownRight from '@lucide/svelte/icons/corner-down-right';
   import { numbers } from '../../api/catalog';
+  import { withZone } from '../../sql/time';
   import { propose } from '../../state/action.svelte';
   import { POLL_MS, Resource } from '../../state/resource.svelte';
   import { param, setParams } from '../../state/route.svelte';
@@ -11,14 +12,15 @@
   import Search, { matches } from '../../ui/Search.svelte';
   import Table, { type TableColumn } from '../../ui/Table.svelte';
   import Conflicts from './Conflicts.svelte';
-  import { backends, blockingTree, locks, sampled, type Backend, type Lock } from './sessions';
+  import { backends, blockingTree, locks, prepared, PREPARED, sampled, type Backend, type Lock } from './sessions';
 
   const LOCKS: Record<string, string> = { transactionid: 'a row', relation: 'a table', advisory: 'an advisory lock' };
   const moment = $derived(param('at'));
   const sessions = new Resource(
-    () => (moment ? sampled(moment) : backends()),
+    () => (moment ? sampled(withZone(moment)) : backends()),
     () => (moment ? 0 : POLL_MS),
   );
+  const gids = new Resource(async () => (moment ? [] : prepared()), POLL_MS);
   const held = new Resource(locks, POLL_MS);
 
   const columns: TableColumn<Backend>[] = [
@@ -46,14 +48,16 @@
     />{/if}
 {/snippet}
 {#snippet actions(row: Backend)}
-  {#if !moment}
+  {#if !moment && !row.isAbsent}
     <button class="small" disabled={row.state?.startsWith('idle')} onclick={() => signal('Cancel', row)}>Cancel</button>
     <button class="small" onclick={() => signal('Terminate', row)}>Terminate</button>
   {/if}
 {/snippet}
 {#snippet branch(row: Backend & { depth: number })}
   <span class="row" style:padding-left="{Math.max(row.depth - 1, 0) * 20}px">
-    {#if row.depth}<CornerDownRight size={14} color="var(--muted)" />{row.pid}{:else}<strong>{row.pid}</strong>{/if}
+    {#if row.depth}<CornerDownRight size={14} color="var(--muted)" />{row.pid}{:else}<strong>
+        {row.pid === PREPARED ? 'none' : row.pid}
+      </strong>{/if}
   </span>
 {/snippet}
 {#snippet granted(row: Lock)}<Badge
@@ -68,8 +72,8 @@
     <input
       class="mono"
       size="30"
-      aria-label="As of"
-      placeholder="As of 2026-01-31 03:00:00"
+      aria-label="As of, UTC"
+      placeholder="As of 2026-01-31 03:00:00 UTC"
       value={moment}
       onchange={(event) => setParams({ at: event.currentTarget.value })}
     />
@@ -79,7 +83,7 @@
     {#snippet children(all)}
       <Panel title="Blocking tree" about="Each blocker, with the sessions that wait for it">
         <Table
-          rows={blockingTree(all)}
+          rows={blockingTree(all, gids.data ?? [])}
           id="pid"
           empty="No session waits for a lock."
           columns={[{ label: 'Session', cell: branch }, { label: 'Role', key: 'role' }, ...columns] as TableColumn<

@@ -2,6 +2,7 @@
   import { queryWithWarnings } from '../../api/catalog';
   import { SPAN } from '../../api/history';
   import type { Value } from '../../api/session';
+  import { utc } from '../../sql/time';
   import { rangeSeconds, refreshInterval } from '../../state/range';
   import { Resource } from '../../state/resource.svelte';
   import { setParams } from '../../state/route.svelte';
@@ -15,12 +16,13 @@
 
   type Conflict = Record<'age' | 'seen' | 'kind' | 'query', string> & Record<'object' | 'waited' | 'blocker', Value>;
 
+  let limit = $state(200);
   const resource = new Resource(
     () =>
       queryWithWarnings<Conflict>(
-        `SELECT extract(epoch FROM now() - time) AS age, time + coalesce(wait_time, 0) * interval '1ms' + interval '100ms' AS seen,
+        `SELECT extract(epoch FROM now() - time) AS age, extract(epoch FROM time) * 1000 + coalesce(wait_time, 0) + 100 AS seen,
            kind, concat_ws(' ', relname, key) AS object, wait_time AS waited, query, blocker_query AS blocker
-         FROM pg_conflicts(${SPAN}) ORDER BY time DESC LIMIT 200`,
+         FROM pg_conflicts(${SPAN}) ORDER BY time DESC LIMIT ${limit}`,
         [String(rangeSeconds())],
       ),
     refreshInterval,
@@ -31,7 +33,9 @@
 {#snippet statements({ query, blocker }: Conflict)}
   <span class="clip">{query}</span>{#if blocker}<span class="clip muted" title={blocker}>against {blocker}</span>{/if}
 {/snippet}
-{#snippet show(row: Conflict)}<button class="small" onclick={() => setParams({ at: row.seen })}>Show</button>{/snippet}
+{#snippet show(row: Conflict)}<button class="small" onclick={() => setParams({ at: utc(Number(row.seen)) })}>
+    Show
+  </button>{/snippet}
 
 <Panel title="Conflicts" about="Long waits that have ended, deadlocks and serialization failures">
   {#snippet tools()}<RangePicker />{/snippet}
@@ -40,6 +44,7 @@
       <Warnings of={found} />
       <Table
         rows={found.rows}
+        bind:limit
         empty="There was none in this time range."
         columns={[
           { label: 'When', key: 'age', format: ago },

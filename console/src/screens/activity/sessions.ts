@@ -1,6 +1,6 @@
 // Sessions, and who blocks whom.
 
-import { MARK, numbers, query } from '../../api/catalog';
+import { MARK, names, numbers, query } from '../../api/catalog';
 import type { Value } from '../../api/session';
 
 export interface Backend {
@@ -15,6 +15,8 @@ export interface Backend {
   transaction_age: Value;
   query: Value;
   blockers: Value;
+  /** It is known only as a blocker, and there is no session to signal. */
+  isAbsent?: boolean;
 }
 
 export interface Lock {
@@ -60,8 +62,31 @@ export function locks(): Promise<Lock[]> {
     WHERE l.pid IS DISTINCT FROM pg_backend_pid() ORDER BY l.granted, l.pid`);
 }
 
+/** `pg_blocking_pids` gives this for any prepared transaction. */
+export const PREPARED = '0';
+
+/** Returns the name and the database of each prepared transaction. */
+export function prepared(): Promise<string[]> {
+  return names(`SELECT format('%L in %I', gid, database) FROM pg_prepared_xacts ORDER BY prepared`);
+}
+
+function absent(pid: string, gids: string[]): Backend {
+  const unknown = {
+    role: null,
+    database: null,
+    application: null,
+    wait_event: null,
+    duration: null,
+    transaction_age: null,
+    blockers: null,
+  };
+  if (pid !== PREPARED) return { ...unknown, pid, isAbsent: true, state: 'not listed', query: null };
+  const query = gids.length ? `COMMIT PREPARED or ROLLBACK PREPARED ends it: ${gids.join(' or ')}` : null;
+  return { ...unknown, pid, isAbsent: true, state: 'prepared transaction', query };
+}
+
 /** Each blocker, followed by the sessions that wait for it. A session appears once, even in a deadlock. */
-export function blockingTree(all: Backend[]): (Backend & { depth: number })[] {
+export function blockingTree(all: Backend[], gids: string[]): (Backend & { depth: number })[] {
   const waiting = all.filter((it) => numbers(it.blockers).length);
   const blocking = new Set(waiting.flatMap((it) => numbers(it.blockers)));
   const seen = new Set<Backend>();
@@ -71,6 +96,8 @@ export function blockingTree(all: Backend[]): (Backend & { depth: number })[] {
     const below = waiting.filter((it) => numbers(it.blockers).includes(backend.pid));
     return [{ ...backend, depth }, ...below.flatMap((it) => visit(it, depth + 1))];
   };
-  const roots = all.filter((it) => blocking.has(it.pid) && !waiting.includes(it));
+  const roots = [...blocking]
+    .map((pid) => all.find((it) => it.pid === pid) ?? absent(pid, gids))
+    .filter((it) => !waiting.includes(it));
   return [...roots, ...waiting].flatMap((it) => visit(it, 0));
 }

@@ -54,7 +54,7 @@
   </Loaded>
 </Panel>
 {#if measured.data?.length}
-  <Panel title="Effect of new indexes" about="Measured mean times, without and with the index">
+  <Panel title="Effect of new indexes" about="Measured mean times of the same statements, without and with the index">
     <Table
       rows={measured.data}
       id="index"

@@ -14,7 +14,8 @@
     () =>
       entries(`
         SELECT jobid AS id, name, location, paused, error, archive, encrypted, last_backup, extract(epoch FROM every) AS every,
-          extract(epoch FROM keep) AS keep, extract(epoch FROM now() - last_backup) AS last, extract(epoch FROM now() - archived_until) AS archived
+          extract(epoch FROM keep) AS keep, extract(epoch FROM now() - last_backup) AS last, extract(epoch FROM now() - archived_until) AS archived,
+          floor(extract(epoch FROM archived_until) * 1000) AS until
         FROM pg_backup_schedules ORDER BY name`),
     POLL_MS,
   );

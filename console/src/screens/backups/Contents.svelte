@@ -1,6 +1,7 @@
 <!-- What can be restored from one location. -->
 <script lang="ts">
   import type { Entry } from '../../api/catalog';
+  import { utc } from '../../sql/time';
   import { openForm } from '../../state/action.svelte';
   import { POLL_MS, Resource } from '../../state/resource.svelte';
   import { currentDatabase } from '../../state/route.svelte';
@@ -11,23 +12,28 @@
   import Warnings from '../../ui/Warnings.svelte';
   import { listBackups, type Location } from './location';
   import { losses } from './losses';
-  import { pointBefore, tableOf, utc, type Backup, type Loss } from './points';
+  import { extended, pointBefore, tablesOf, type Backup, type Loss } from './points';
   import Restore from './Restore.svelte';
   import Timeline from './Timeline.svelte';
 
   let { place, schedule }: { place: Location; schedule?: Entry } = $props();
 
   /** Object stores charge for each listing. */
-  const LISTING_INTERVAL_MS = 60_000;
+  const listingInterval = (): number => (place.location.includes('://') ? 60_000 : POLL_MS);
   const lastBackup = $derived(schedule?.last_backup);
-  const resource = new Resource(() => (void lastBackup, listBackups(place)), LISTING_INTERVAL_MS);
+  const resource = new Resource(() => (void lastBackup, listBackups(place)), listingInterval);
   const usable = $derived(
-    resource.data?.backups.filter(({ database }) => !database || database === currentDatabase()) ?? [],
+    extended(resource.data?.backups ?? [], Number(schedule?.until)).filter(
+      ({ database }) => !database || database === currentDatabase(),
+    ),
   );
   const since = $derived(usable.at(0)?.time);
-  const lost = new Resource(async () => (since ? losses(since) : []), POLL_MS);
+  let limit = $state(100);
+  const lost = new Resource(async () => (since ? losses(since, limit) : []), POLL_MS);
   const isArchiving = $derived(!!schedule?.archived && !schedule.error);
 
+  const nameOf = ({ schema, name }: Record<'schema' | 'name', string>): string =>
+    name ? [schema, name].filter(Boolean).join('.') : `all of ${schema}`;
   const clock = (time: Measure): string => utc(Number(time)).slice(0, 19);
 </script>
 
@@ -40,15 +46,20 @@
     Restore
   </button>
 {/snippet}
-{#snippet beforeLoss(loss: Loss)}
+{#snippet beforeLoss(loss: Loss & { subject: Record<'schema' | 'name', string> })}
   {const point = $derived(pointBefore(loss, usable, isArchiving))}
-  {#if point}<button class="small" onclick={() => openForm(Restore, { place, point, subject: tableOf(loss) })}>
+  {#if point}<button
+      class="small"
+      onclick={() => openForm(Restore, { place, point, subject: loss.subject, lostAt: loss.time })}
+    >
       Restore
     </button>{/if}
 {/snippet}
 
 <Panel title="Timeline" about="What can be restored of this database, in UTC">
-  {#snippet tools()}<button class="quiet" onclick={() => resource.reload()}>Reload</button>{/snippet}
+  {#snippet tools()}{#if resource.data}<span class="muted">
+        Listed at {clock(resource.loadedAt).slice(11)}
+      </span>{/if}<button class="quiet" onclick={() => resource.reload()}>Reload</button>{/snippet}
   <Loaded {resource} needs="a superuser">
     {#snippet children(listing)}
       <Warnings of={listing} />
@@ -69,10 +80,12 @@
     <Loaded resource={lost}>
       {#snippet children(rows)}
         <Table
-          {rows}
+          rows={rows.flatMap((loss) => tablesOf(loss).map((subject) => ({ ...loss, subject, table: nameOf(subject) })))}
           page={5}
+          bind:limit
           empty="The audit log has none since the first backup. The timeline restores any table by its name."
           columns={[
+            { label: 'Table', key: 'table' },
             { label: 'Statement', key: 'statement', mono: true, wide: true },
             { label: 'Role', key: 'role' },
             { label: 'Time, UTC', key: 'time', format: clock },

@@ -1,6 +1,7 @@
 <!-- Backups, the spans that the archive covers, and a slider that chooses a restorable time. -->
 <script lang="ts">
-  import { pointAt, utc, type Backup, type Loss, type RestorePoint } from './points';
+  import { utc } from '../../sql/time';
+  import { pointAt, type Backup, type Loss, type RestorePoint } from './points';
 
   let { backups, losses, onrestore }: { backups: Backup[]; losses: Loss[]; onrestore: (point: RestorePoint) => void } =
     $props();

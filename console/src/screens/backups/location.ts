@@ -3,6 +3,7 @@
 import { MARK } from '../../api/catalog';
 import { withSession } from '../../api/session';
 import { clauses, literal, type Optional } from '../../sql/quote';
+import { parseTime } from '../../sql/time';
 import { currentDatabase } from '../../state/route.svelte';
 import type { Backup } from './points';
 
@@ -19,7 +20,6 @@ export function withOptions({ location, passphraseFile }: Location, ...options: 
 
 /** An object store can be slow, so this has a session of its own. */
 export function listBackups(location: Location): Promise<{ backups: Backup[]; warnings: string[] }> {
-  const parse = (time: string): number => Date.parse(time.replace(' ', 'T').replace('+00', 'Z'));
   return withSession(currentDatabase(), async (session) => {
     await session.execute(
       `SELECT ${MARK} pg_catalog.set_config('TimeZone', 'UTC', false), pg_catalog.set_config('DateStyle', 'ISO', false)`,
@@ -32,8 +32,8 @@ export function listBackups(location: Location): Promise<{ backups: Backup[]; wa
         kind,
         bytes,
         database,
-        time: parse(time),
-        until: until ? parse(until) : undefined,
+        time: parseTime(time),
+        until: until ? parseTime(until) : undefined,
       }));
     return { backups, warnings: notices };
   });

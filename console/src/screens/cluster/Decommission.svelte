@@ -1,7 +1,7 @@
 <script lang="ts">
   import { Check, Form } from '../../form';
 
-  let { id, remaining }: { id: string; remaining: number } = $props();
+  let { id, remaining, note }: { id: string; remaining: number; note: string } = $props();
 
   let allowsFewer = $state(false);
 </script>
@@ -9,6 +9,7 @@
 <Form
   title="Decommission node {id}"
   statements={[`SELECT pg_decommission_node(${id}, ${allowsFewer})`]}
+  {note}
   typedName="node {id}"
 >
   <p class="whole">

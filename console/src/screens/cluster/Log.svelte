@@ -13,14 +13,14 @@
 
   type Line = Record<'time' | 'node' | 'level' | 'text', string>;
 
-  const MAX_LINES = 500;
+  let limit = $state(500);
   let levels = $state('All');
   const resource = new Resource(
     () =>
       queryWithWarnings<Line>(
-        `SELECT to_char(l.time, 'Mon DD HH24:MI:SS') AS time, node, lower(level) AS level,
+        `SELECT to_char(l.time AT TIME ZONE 'UTC', 'Mon DD HH24:MI:SS') AS time, node, lower(level) AS level,
            concat_ws(' ', message, nullif(fields::text, '{}')) AS text
-         FROM pg_log(${SPAN}) l WHERE $2 = 'All' OR level <> 'INFO' ORDER BY l.time DESC LIMIT ${MAX_LINES}`,
+         FROM pg_log(${SPAN}) l WHERE $2 = 'All' OR level <> 'INFO' ORDER BY l.time DESC LIMIT ${limit}`,
         [String(rangeSeconds()), levels],
       ),
     refreshInterval,
@@ -31,7 +31,7 @@
   <Badge tone={level === 'error' ? 'bad' : level === 'warn' ? 'warning' : 'muted'} text={level} />
 {/snippet}
 
-<Panel title="Log" about="The latest {MAX_LINES} lines of all nodes">
+<Panel title="Log" about="The lines of all nodes, the latest first">
   {#snippet tools()}<Segments choices={['All', 'Problems']} bind:chosen={levels} /><RangePicker />{/snippet}
   <Loaded {resource} needs="a superuser">
     {#snippet children(found)}
@@ -39,9 +39,10 @@
       <Table
         rows={found.rows}
         page={25}
+        bind:limit
         empty="Nothing was logged in this time range."
         columns={[
-          { label: 'Time', key: 'time' },
+          { label: 'Time, UTC', key: 'time' },
           { label: 'Node', key: 'node', format: String },
           { label: 'Level', key: 'level', cell: level },
           { label: 'Line', key: 'text', mono: true, wide: true },

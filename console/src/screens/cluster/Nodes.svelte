@@ -1,5 +1,5 @@
 <script lang="ts">
-  import { nodes, type Node } from '../../api/node';
+  import { nodes, status, type Node } from '../../api/node';
   import { openForm, propose } from '../../state/action.svelte';
   import { POLL_MS, Resource } from '../../state/resource.svelte';
   import Badge from '../../ui/Badge.svelte';
@@ -10,18 +10,29 @@
   import NodeCharts from './NodeCharts.svelte';
 
   const members = new Resource(nodes, POLL_MS);
+  const own = new Resource(status);
+
+  /** `outcome` says what becomes of the console if this node serves it. */
+  function ofConsole(id: string, outcome: string): string {
+    return id === String(own.data?.node) ? ` This node serves the console that you are using, which ${outcome}.` : '';
+  }
 
   function changeState({ id, state, reason }: Node): void {
     if (state !== 'active') return propose(`Recommission node ${id}`, `SELECT pg_recommission_node(${id})`);
     const warning = reason ? ` Do not stop it yet, because ${reason}.` : '';
+    const lost = ofConsole(
+      id,
+      `stops working. To recommission it, use the console of another node, or phantomdb node recommission ${id}`,
+    );
     propose(`Drain node ${id}`, `SELECT pg_drain_node(${id})`, {
-      note: `It gives up its leaders and takes no new clients, also from this console, until it restarts or is recommissioned.${warning}`,
+      note: `It gives up its leaders and takes no new clients until it restarts or is recommissioned.${lost}${warning}`,
     });
   }
 
   function decommission({ id }: Node, all: Node[]): void {
     openForm(Decommission, {
       id,
+      note: ofConsole(id, 'ends with it. Follow or cancel the removal in the console of another node'),
       remaining: all.filter((it) => it.id !== id && it.state !== 'decommissioning').length,
     });
   }

@@ -1,6 +1,6 @@
 <script lang="ts">
   import { entries, type Entry } from '../../api/catalog';
-  import { openForm } from '../../state/action.svelte';
+  import { openCurrent } from '../../state/conflict';
   import { POLL_MS, Resource } from '../../state/resource.svelte';
   import { integer, milliseconds } from '../../ui/format';
   import Loaded from '../../ui/Loaded.svelte';
@@ -8,11 +8,12 @@
   import Table from '../../ui/Table.svelte';
   import PoolLimits from './PoolLimits.svelte';
 
+  const LIMITS = `nullif(rolconnlimit, -1) AS connections,
+    (SELECT split_part(setting, '=', 2) FROM unnest(rolconfig) setting WHERE setting LIKE 'max_active_transactions=%') AS transactions`;
   const resource = new Resource(
     () =>
       entries(`
-        SELECT p.*, wait_time / nullif(waits, 0) AS mean_wait, nullif(rolconnlimit, -1) AS connections, rolsuper,
-          (SELECT split_part(setting, '=', 2) FROM unnest(rolconfig) setting WHERE setting LIKE 'max_active_transactions=%') AS transactions
+        SELECT p.*, wait_time / nullif(waits, 0) AS mean_wait, rolsuper, ${LIMITS}
         FROM pg_stat_pools p JOIN pg_roles ON oid = usesysid ORDER BY usename`),
     POLL_MS,
   );
@@ -26,12 +27,15 @@
     waits: 'Waits',
     timeouts: 'Timeouts',
   };
+
+  function edit(listed: Entry): Promise<void> {
+    const read = async (): Promise<Entry | undefined> =>
+      (await entries(`SELECT rolname AS usename, ${LIMITS} FROM pg_roles WHERE rolname = $1`, [listed.usename]))[0];
+    return openCurrent(`A limit of ${listed.usename}`, read, listed, PoolLimits, (entry) => ({ entry }));
+  }
 </script>
 
-{#snippet actions(entry: Entry)}{#if entry.rolsuper === 'f'}<button
-      class="small"
-      onclick={() => openForm(PoolLimits, { entry })}
-    >
+{#snippet actions(entry: Entry)}{#if entry.rolsuper === 'f'}<button class="small" onclick={() => edit(entry)}>
       Limits
     </button>{/if}{/snippet}
 

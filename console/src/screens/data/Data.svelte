@@ -94,4 +94,26 @@
   nav a[aria-current='true'] {
     background: var(--selected);
   }
+  @media (width < 640px) {
+    nav {
+      flex-flow: row wrap;
+      width: auto;
+      border-right: 0;
+      border-bottom: 1px solid var(--border);
+    }
+    nav .toolbar:first-child {
+      flex: 1;
+      min-width: 0;
+      padding-right: 0;
+    }
+    .list {
+      display: flex;
+      width: 100%;
+      padding: 4px 8px;
+      overflow-x: auto;
+    }
+    nav a {
+      flex: none;
+    }
+  }
 </style>

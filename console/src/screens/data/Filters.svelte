@@ -30,7 +30,7 @@
   }
 </script>
 
-<form class="row" onsubmit={add}>
+<form class="row wrap" onsubmit={add}>
   <select aria-label="Filter column" bind:value={column}>
     {#each table.columns.filter(({ canSelect }) => canSelect) as { name } (name)}<option value={name}>
         {name}

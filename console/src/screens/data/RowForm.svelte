@@ -78,4 +78,14 @@
   .tree {
     grid-column: 2;
   }
+  @media (width < 640px) {
+    .field {
+      grid-template-columns: minmax(0, 1fr) 56px;
+      gap: 4px 8px;
+    }
+    .clip,
+    .tree {
+      grid-column: 1 / -1;
+    }
+  }
 </style>

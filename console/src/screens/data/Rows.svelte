@@ -8,9 +8,11 @@
   import { diagnostic, type Diagnostic } from '../../api/http';
   import type { Value } from '../../api/session';
   import { openForm, pending } from '../../state/action.svelte';
-  import { Resource } from '../../state/resource.svelte';
+  import { reloadAll, Resource } from '../../state/resource.svelte';
   import { href, param, setParams } from '../../state/route.svelte';
+  import { withZone } from '../../sql/time';
   import Badge from '../../ui/Badge.svelte';
+  import type { Pasted } from '../../ui/clipboard';
   import ErrorBox from '../../ui/ErrorBox.svelte';
   import Export from '../../ui/Export.svelte';
   import ExportAll from '../../ui/ExportAll.svelte';
@@ -22,21 +24,25 @@
   import { isMeasure } from '../chart/series';
   import { structureOf } from '../schema/links';
   import CellEditor from './CellEditor.svelte';
-  import { rowId, toStep, type Changes, type Edit } from './edits';
+  import { restoreSteps, rowId, type Changes, type Edit } from './edits';
   import Filters from './Filters.svelte';
   import { PAGE_ROWS, parseFilters, readPage, selectView, type View } from './page';
+  import Review from './Review.svelte';
   import RowForm from './RowForm.svelte';
   import { Sheet } from './sheet';
   import { stagedEdits } from './staged';
-  import { describe, readingSession, type Table } from './table';
+  import { describe, readingSession, settingsOf, verifyDefinition, type Setting, type Table } from './table';
   import Timeline from './Timeline.svelte';
   import ViewAs from './ViewAs.svelte';
 
   /** With `role`, the table is read as that role. */
   let { relation, role }: { relation: Relation; role: string } = $props();
 
-  let setting = $state.raw<[string, string]>();
-  const session = $derived(readingSession(role, setting));
+  let setting = $state.raw<Setting>();
+  const roleSettings = new Resource(async () => (role ? settingsOf(role) : []));
+  // As text, so that a reload which finds the same settings keeps the session.
+  const settings = $derived(JSON.stringify([...(roleSettings.data ?? []), ...(setting ? [setting] : [])]));
+  const session = $derived(readingSession(role, JSON.parse(settings)));
   $effect(() => session.close.bind(session));
   const otherRoles = new Resource(() =>
     names(
@@ -54,28 +60,32 @@
   let editor = $state.raw<{ sheet: Sheet; row: number; column: number; typed?: string; cell: DOMRect }>();
   let refusal = $state.raw<Diagnostic>();
 
-  const described = new Resource(() => describe(relation, role));
-  const table = $derived(described.data);
+  const oid = $derived(relation.oid);
+  const described = new Resource(() => describe(oid, role));
   const isEditable = $derived('rp'.includes(relation.kind) && !param('at') && !role);
-  const edits = $derived(stagedEdits(isEditable ? table : undefined));
+  const edits = $derived(stagedEdits(isEditable ? oid : undefined));
   const currentView = (): View => ({
     filters: parseFilters(param('filter')),
     sort: param('sort'),
     descending: !!param('desc'),
-    asOf: param('at'),
+    asOf: withZone(param('at')),
     after: earlier.at(-1),
     offset: earlier.length * PAGE_ROWS,
   });
-  const page = new Resource(async () => table && readPage(session, table, currentView()));
+  const page = new Resource(
+    async () => described.data && roleSettings.data && readPage(session, described.data, currentView()),
+  );
+  const table = $derived(page.data?.table);
   const rows = $derived(page.data?.rows ?? []);
   const sheet = $derived(table && new Sheet(table, rows, edits));
+  const failure = $derived(page.error ?? roleSettings.error);
   const hidden = $derived(table?.columns.filter(({ canSelect }) => !canSelect) ?? []);
   const canChange = (row: number, column: number): boolean => isEditable && !!sheet?.canChange(row, column);
 
   function mark(row: number, column: number): ReturnType<Sheet['mark']> {
     const undo = table && rows[row] && page.data?.undo.get(rowId(table, rows[row]));
-    if (undo) return undo.kind !== 'update' ? 'deleted' : column in undo.changes ? 'changed' : undefined;
-    return sheet?.mark(row, column);
+    if (!undo) return sheet?.mark(row, column);
+    return undo.kind !== 'update' ? 'deleted' : table.columns[column].number in undo.changes ? 'changed' : undefined;
   }
 
   function link(row: number, column: number): string | undefined {
@@ -109,9 +119,9 @@
     if (isNew) grid?.move(Infinity, -Infinity);
   }
 
-  function paste(cells: Value[][], into: Selection): void {
+  function paste(pasted: Pasted, into: Selection): void {
     try {
-      sheet?.paste(cells, into, !page.data?.hasMore);
+      sheet?.paste(pasted, into, !page.data?.hasMore);
       refusal = undefined;
     } catch (error) {
       refusal = { ...diagnostic(error), hint: 'No cell was changed.' };
@@ -122,18 +132,9 @@
     openForm(ExportAll, { name: table.name, ...selectView(table, { ...currentView(), after: undefined }) });
   }
 
-  function review(table: Table): void {
+  function review(): void {
     refusal = undefined;
-    const steps = [...edits.values()].map((edit) => toStep(table, edit));
-    const note =
-      'The statements run in one transaction. It fails if someone has changed an edited value or removed its row.';
-    pending.action = {
-      title: `Save ${plural(steps.length, 'change')}`,
-      steps,
-      isTransaction: true,
-      note,
-      onDone: () => edits.clear(),
-    };
+    openForm(Review, { oid });
   }
 
   function restore(table: Table, chosen: Edit[]): void {
@@ -141,8 +142,9 @@
       'Deleted rows are inserted, and changed ones get their earlier values, in one transaction. Newer rows stay.';
     pending.action = {
       title: `Restore ${plural(chosen.length, 'row')}`,
-      steps: chosen.map((edit) => toStep(table, edit)),
+      steps: restoreSteps(table, chosen),
       isTransaction: true,
+      verify: () => verifyDefinition(table),
       note,
     };
   }
@@ -154,7 +156,7 @@
 </script>
 
 <Loaded resource={described}>
-  {#snippet children(table)}
+  {#snippet children(current)}
     <div class="toolbar">
       <h2 class="grow clip">{label(relation)}</h2>
       {#if page.data?.columns.some(isMeasure)}<Segments choices={['Rows', 'Chart']} bind:chosen={display} />{/if}
@@ -175,13 +177,13 @@
       <a class="button" href={structureOf(relation)}>Structure</a>
     </div>
     <div class="toolbar">
-      <Filters {table} />
+      <Filters table={table ?? current} />
       <span class="grow"></span>
       <button title="Space" disabled={!sheet?.values[cursor]} onclick={() => (form = sheet && { sheet, row: cursor })}>
         Open row
       </button>
       <button
-        disabled={!isEditable || !page.data || !table.columns.some(({ canInsert }) => canInsert)}
+        disabled={!isEditable || !table?.columns.some(({ canInsert }) => canInsert)}
         onclick={() => (form = sheet && { sheet, row: Infinity })}
       >
         Add row
@@ -189,18 +191,18 @@
       <button
         disabled={!isEditable ||
           !grid ||
-          (rows[cursor] ? !table.canDelete || !table.key.length : !sheet?.values[cursor])}
+          (rows[cursor] ? !table?.canDelete || !table.key.length : !sheet?.values[cursor])}
         onclick={() => grid && sheet?.remove(grid.selected())}
       >
         Delete row
       </button>
     </div>
-    {#if role}<ViewAs {role} bind:setting />{/if}
+    {#if role}<ViewAs {role} own={roleSettings.data ?? []} bind:setting />{/if}
     {#if param('at')}<Timeline />{/if}
-    {#if page.error}
-      <div class="padded"><ErrorBox error={page.error} retry={() => page.reload()} /></div>
+    {#if failure}
+      <div class="padded"><ErrorBox error={failure} retry={reloadAll} /></div>
     {:else if page.data}
-      {const { columns, offset, hasMore, undo } = $derived(page.data)}
+      {const { table, columns, offset, hasMore, undo } = $derived(page.data)}
       {#if display === 'Chart' && columns.some(isMeasure)}<RowChart {columns} {rows} />{:else}
         {#key offset}
           <Grid
@@ -250,19 +252,19 @@
             text="{plural(undo.size, 'row')} changed or deleted since"
           />{/if}
         <span class="grow"></span>
+        <button class="quiet" onclick={reloadAll}>Reload</button>
         {#if edits.size}
           <button onclick={() => edits.clear()}>Discard</button>
-          <button class="primary" onclick={() => review(table)}>Review {plural(edits.size, 'change')}</button>
+          <button class="primary" onclick={review}>Review {plural(edits.size, 'change')}</button>
         {:else}
-          <button class="quiet" onclick={() => page.reload()}>Reload</button>
           <Export name={table.name} {columns} {rows} />
           {#if !role}<button class="quiet" onclick={() => exportAll(table)}>Export all</button>{/if}
           {#if undo.size && !role && !hidden.length}
             {const atCursor = $derived(rows[cursor] && undo.get(rowId(table, rows[cursor])))}
-            <button disabled={!atCursor} onclick={() => atCursor && restore(table, [atCursor])}>
+            <button disabled={!atCursor} onclick={() => atCursor && restore(current, [atCursor])}>
               Restore this row
             </button>
-            <button class="primary" onclick={() => restore(table, [...undo.values()])}>
+            <button class="primary" onclick={() => restore(current, [...undo.values()])}>
               Restore {plural(undo.size, 'row')}
             </button>
           {/if}
@@ -272,7 +274,7 @@
     {#if editor}
       {const { sheet, row, column, typed, cell } = $derived(editor)}
       <CellEditor
-        {table}
+        table={sheet.table}
         at={column}
         value={sheet.mark(row, column) === 'default' ? undefined : sheet.values[row][column]}
         {typed}
@@ -283,11 +285,11 @@
     {#if form}
       {const { sheet, row, column } = $derived(form)}
       <RowForm
-        {table}
+        table={sheet.table}
         row={sheet.stored[row]}
         focus={column}
         staged={sheet.changes(row)}
-        canChange={(at) => canChange(row, at)}
+        canChange={(at) => isEditable && sheet.canChange(row, at)}
         onstage={stageForm}
         onclose={() => (form = undefined)}
       />

@@ -1,6 +1,7 @@
 <!-- Chooses the earlier time at which a table is read. It is the URL's parameter `at`. -->
 <script lang="ts">
   import { query } from '../../api/catalog';
+  import { parseTime, utc } from '../../sql/time';
   import { Resource } from '../../state/resource.svelte';
   import { param, setParams } from '../../state/route.svelte';
   import { seconds } from '../../ui/format';
@@ -12,17 +13,24 @@
     const [{ now }] = await query<{ now: string }>('SELECT extract(epoch FROM now()) AS now');
     return Math.floor(Number(now));
   });
-  const chosen = $derived(Date.parse(param('at')) / 1000);
+  // An interval such as `-10s` becomes a timestamp at once. Otherwise it would move on, and deleted rows would drop out of view.
+  new Resource(async () => {
+    const at = param('at');
+    if (!at.trim().startsWith('-')) return;
+    const [{ time }] = await query<{ time: string }>('SELECT extract(epoch FROM now() + $1::interval) AS time', [at]);
+    if (param('at') === at) setParams({ at: utc(Number(time) * 1000) });
+  });
+  const chosen = $derived(parseTime(param('at')) / 1000);
   let offset = $derived(Math.round(chosen - (clock.data ?? NaN)) || 0);
 
   function choose(): void {
-    if (clock.data) setParams({ at: new Date((clock.data + offset) * 1000).toISOString().replace('.000', '') });
+    if (clock.data) setParams({ at: utc((clock.data + offset) * 1000) });
   }
 </script>
 
 <div class="toolbar">
   <label class="row">
-    As of <input
+    As of, UTC <input
       class="mono"
       size="30"
       value={param('at')}

@@ -4,6 +4,7 @@
   import { indented, syntaxError } from '../../sql/json';
   import type { Changes } from './edits';
   import { applyEdit, normalized } from './lines';
+  import { readNumber } from './numbers';
   import Referenced from './Referenced.svelte';
   import type { Table } from './table';
 
@@ -38,7 +39,9 @@
   const picker = $derived(PICKERS[base.replace(/tz$/, '')]);
   const reference = $derived(table.references.find(({ from }) => from.includes(at)));
   const isJson = $derived(/^jsonb?$/.test(base) && typeof value === 'string');
-  const problem = $derived(isJson ? syntaxError(value ?? '') : '');
+  // The server ignores commas in money, wherever they are.
+  const isMisread = $derived(base === 'money' && !!value?.includes(',') && !readNumber(value, '.'));
+  const problem = $derived(isJson ? syntaxError(value ?? '') : isMisread ? 'Write it with a decimal point.' : '');
   const placeholder = $derived(value === null ? 'NULL' : value === undefined ? 'DEFAULT' : '');
 
   let wasFocused = $state(false);

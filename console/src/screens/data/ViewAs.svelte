@@ -1,8 +1,17 @@
 <!-- Says whose view of the table this is, and takes a setting that policies read. -->
 <script lang="ts">
   import { setParams } from '../../state/route.svelte';
+  import type { Setting } from './table';
 
-  let { role, setting = $bindable() }: { role: string; setting?: [string, string] } = $props();
+  /** `own` has the settings that the role gets when it logs in. */
+  let { role, own, setting = $bindable() }: { role: string; own: Setting[]; setting?: Setting } = $props();
+
+  const applied = $derived(
+    own
+      .filter(([, value]) => value)
+      .map((it) => it.join(' = '))
+      .join(', '),
+  );
 
   let [name, value] = $state(['app.tenant', '']);
 
@@ -13,7 +22,7 @@
 </script>
 
 <form class="toolbar" onsubmit={apply}>
-  <span class="grow clip">As <strong>{role}</strong> sees it, read-only</span>
+  <span class="grow">As <strong>{role}</strong> sees it, read-only{applied && `, with ${applied}`}</span>
   <label class="row">
     With the setting <input class="mono" size="12" pattern=".+\..+" title="A name with a dot" bind:value={name} />
   </label>

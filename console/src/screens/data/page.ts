@@ -1,9 +1,9 @@
 // Reads one page of a table. Filters come from the URL, so they never become SQL text: values are parameters.
 
 import type { Column, Session, Value } from '../../api/session';
-import { identifier, literal, qualified } from '../../sql/quote';
-import { rowId, undoEdits, type Edit } from './edits';
-import type { Table } from './table';
+import { identifier, identifiers, literal, qualified } from '../../sql/quote';
+import { keyOf, rowId, toCells, undoEdits, type Cells, type Edit } from './edits';
+import { asOf, type Table } from './table';
 
 export const PAGE_ROWS = 200;
 export const OPERATORS = ['=', '<>', '<', '<=', '>', '>=', 'contains', 'is null', 'is not null'];
@@ -14,7 +14,7 @@ export interface View {
   filters: Filter[];
   sort: string;
   descending: boolean;
-  /** A timestamp or a negative interval, or empty for the present. */
+  /** A timestamp, or empty for the present. */
   asOf: string;
   /** The last row of the previous page. */
   after?: Value[];
@@ -22,6 +22,8 @@ export interface View {
 }
 
 export interface Page {
+  /** The definition that the rows were read with. */
+  table: Table;
   columns: Column[];
   rows: Value[][];
   hasMore: boolean;
@@ -64,16 +66,15 @@ function continuesAfter(table: Table, view: View): Value[] | undefined {
   return !view.sort && table.key.length ? view.after : undefined;
 }
 
-export async function readPage(session: Session, table: Table, view: View): Promise<Page> {
+export async function readPage(session: Session, current: Table, view: View): Promise<Page> {
+  const table = view.asOf ? await asOf(current, view.asOf) : current;
   const { sql, params } = selectView(table, view);
   const offset = continuesAfter(table, view) ? 0 : view.offset;
   const { columns = [], rows: all } = await session.read(`${sql} LIMIT ${PAGE_ROWS + 1} OFFSET ${offset}`, params);
   const rows = all.slice(0, PAGE_ROWS);
-  const undo =
-    view.asOf && table.key.length && rows.length
-      ? undoEdits(table, rows, await readCurrent(session, table, rows))
-      : new Map();
-  return { columns, rows, hasMore: all.length > PAGE_ROWS, offset: view.offset, undo };
+  const keys = view.asOf && table.key.length ? rows.map((row) => keyOf(table, row)) : [];
+  const undo = keys.length ? undoEdits(table, rows, await readCurrent(session, current, keys)) : new Map();
+  return { table, columns, rows, hasMore: all.length > PAGE_ROWS, offset: view.offset, undo };
 }
 
 function selectAll(table: Table): string {
@@ -81,11 +82,13 @@ function selectAll(table: Table): string {
   return `SELECT ${readable.map(({ name }) => identifier(name)).join(', ')} FROM ${qualified(table)}`;
 }
 
-/** Today's rows with the keys of these, by `rowId`. */
-async function readCurrent(session: Session, table: Table, rows: Value[][]): Promise<Map<string, Value[]>> {
-  const params: Value[] = [];
-  const key = table.key.map((at) => identifier(table.columns[at].name));
-  const tuples = rows.map((row) => `(${table.key.map((at) => `$${params.push(row[at])}`).join(', ')})`);
-  const current = await session.read(`${selectAll(table)} WHERE (${key.join(', ')}) IN (${tuples.join(', ')})`, params);
-  return new Map(current.rows.map((row) => [rowId(table, row), row]));
+/** The present rows with these keys, by `rowId`. */
+export async function readCurrent(session: Session, table: Table, keys: Cells[]): Promise<Map<string, Cells>> {
+  if (!keys.length) return new Map();
+  const columns = table.key.map((at) => table.columns[at]);
+  const tuples = keys.map((key) => `(${columns.map(({ number }) => literal(key[number])).join(', ')})`);
+  const { rows } = await session.read(
+    `${selectAll(table)} WHERE (${identifiers(columns.map(({ name }) => name))}) IN (${tuples.join(', ')})`,
+  );
+  return new Map(rows.map((row) => [rowId(table, row), toCells(table, row)]));
 }

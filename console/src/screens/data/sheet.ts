@@ -1,9 +1,11 @@
 // A page of rows together with the staged edits, as the grid shows and changes it. Staged new rows follow the stored ones.
 
 import type { Value } from '../../api/session';
+import type { Pasted } from '../../ui/clipboard';
 import type { Selection } from '../../ui/Grid.svelte';
 import { integer, plural } from '../../ui/format';
-import { rowId, type Changes, type Edit } from './edits';
+import { keyOf, pick, rowId, toCells, type Changes, type Edit } from './edits';
+import { readNumbers } from './numbers';
 import type { Table } from './table';
 
 /** Each row becomes a statement. */
@@ -20,7 +22,7 @@ export class Sheet {
   readonly #width: number;
 
   constructor(
-    private readonly table: Table,
+    readonly table: Table,
     readonly stored: Value[][],
     private readonly edits: Map<string, Edit>,
   ) {
@@ -33,8 +35,10 @@ export class Sheet {
   }
 
   changes(row: number): Changes {
-    const edit = this.edits.get(this.#ids[row]);
-    return !edit || edit.kind === 'delete' ? {} : edit.changes;
+    const cells = this.edits.get(this.#ids[row])?.changes ?? {};
+    return Object.fromEntries(
+      this.table.columns.flatMap(({ number }, at) => (number in cells ? [[at, cells[number]]] : [])),
+    );
   }
 
   mark(row: number, column: number): 'changed' | 'deleted' | 'added' | 'default' | undefined {
@@ -48,35 +52,45 @@ export class Sheet {
     return this.stored[row] ? canUpdate && this.table.key.length > 0 : canInsert;
   }
 
-  /** Adds to the changes of a row. A position past the last row stages a new one. */
+  /**
+   * Adds to the changes of a row. A position past the last row stages a new one. A staged value hides the stored one, so the user has
+   * not seen what a reload has brought for that cell.
+   */
   stage(at: number, more: Changes): void {
     const [row, id] = [this.stored.at(at), this.#ids[at] ?? `new ${++insertions}`];
-    const differing = Object.entries({ ...this.changes(at), ...more }).filter(
-      ([column, value]) => value !== row?.[Number(column)],
-    );
-    const changes = Object.fromEntries(differing);
-    if (!row) this.edits.set(id, { kind: 'insert', changes });
-    else if (differing.length) this.edits.set(id, { kind: 'update', row, changes });
+    const [earlier, added] = [this.edits.get(id), toCells(this.table, more)];
+    const changes = { ...earlier?.changes, ...added };
+    if (!row) return void this.edits.set(id, { kind: 'insert', key: {}, seen: {}, changes });
+    const stored = toCells(this.table, row);
+    const numbers = Object.keys(changes).filter((number) => !(number in added) || added[number] !== stored[number]);
+    const seen = pick({ ...stored, ...(earlier?.kind === 'update' && earlier.seen) }, numbers);
+    if (numbers.length)
+      this.edits.set(id, { kind: 'update', key: keyOf(this.table, row), seen, changes: pick(changes, numbers) });
     else this.edits.delete(id);
   }
 
   remove({ top, bottom }: Selection): void {
     for (let at = top; at <= bottom; at++) {
-      if (!this.stored[at]) this.edits.delete(this.#ids[at]);
-      else if (this.table.key.length && this.table.canDelete)
-        this.edits.set(this.#ids[at], { kind: 'delete', row: this.stored[at] });
+      const [row, id] = [this.stored.at(at), this.#ids[at]];
+      if (!row) this.edits.delete(id);
+      else if (this.table.key.length && this.table.canDelete) {
+        const seen = { ...toCells(this.table, row), ...this.edits.get(id)?.seen };
+        this.edits.set(id, { kind: 'delete', key: keyOf(this.table, row), seen, changes: {} });
+      }
     }
   }
 
   /** Stages all the cells, or throws and stages none. A single cell fills the selection. */
-  paste(cells: Value[][], { top, bottom, left, right }: Selection, isLastPage: boolean): void {
+  paste({ cells, isExact }: Pasted, { top, bottom, left, right }: Selection, isLastPage: boolean): void {
     const isSingle = cells.length === 1 && cells[0].length === 1;
     const rows: Value[][] = isSingle ? Array(bottom - top + 1).fill(Array(right - left + 1).fill(cells[0][0])) : cells;
     if (rows.length > MAX_PASTED_ROWS)
       throw new Error(`At most ${integer(MAX_PASTED_ROWS)} rows can be pasted here. Paste more into Import.`);
     if (!isLastPage && top < this.stored.length && top + rows.length > this.stored.length)
       throw new Error('The pasted rows reach into the next page.');
-    const checked = rows.map((values, at) => this.#check(top + at, left, values));
+    const checked = readNumbers(rows, this.table.columns.slice(left), isExact).map((values, at) =>
+      this.#check(top + at, left, values),
+    );
     checked.forEach((changes, at) => Object.keys(changes).length && this.stage(top + at, changes));
   }
 

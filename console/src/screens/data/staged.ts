@@ -4,7 +4,6 @@ import { SvelteMap } from 'svelte/reactivity';
 import { login } from '../../state/login.svelte';
 import { currentDatabase } from '../../state/route.svelte';
 import type { Edit } from './edits';
-import type { Table } from './table';
 
 const tables: Record<string, SvelteMap<string, Edit>> = {};
 
@@ -12,8 +11,8 @@ addEventListener('beforeunload', (event) => {
   if (Object.values(tables).some((edits) => edits.size)) event.preventDefault();
 });
 
-/** By `rowId`. Edits refer to columns by position, so they belong to one definition of the table. */
-export function stagedEdits(table?: Table): SvelteMap<string, Edit> {
-  const key = JSON.stringify([login.current?.user, currentDatabase(), table?.oid, table?.columns, table?.key]);
+/** By `rowId`. */
+export function stagedEdits(oid?: string): SvelteMap<string, Edit> {
+  const key = JSON.stringify([login.current?.user, currentDatabase(), oid]);
   return (tables[key] ??= new SvelteMap());
 }

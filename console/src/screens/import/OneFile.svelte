@@ -15,8 +15,10 @@
   import { reloadAll, Resource } from '../../state/resource.svelte';
   import { currentDatabase, href } from '../../state/route.svelte';
   import Blocking from '../../ui/Blocking.svelte';
+  import Consequences from '../../ui/Consequences.svelte';
   import ErrorBox from '../../ui/ErrorBox.svelte';
   import { bytes, plural } from '../../ui/format';
+  import { rowsOf } from '../schema/consequences';
   import Lines from './Lines.svelte';
   import Options from './Options.svelte';
   import Sample from './Sample.svelte';
@@ -102,6 +104,12 @@
     {#if shown && !error}
       <Blocking level={shown.blocks_writers ? 'everything' : shown.exists ? 'rows' : 'nothing'} />
     {/if}
+    {#if replaced && shown}{#key shown}<Consequences
+          of={rowsOf({ schema: shown.options.schema ?? 'public', name: replaced })}
+        />{/key}{/if}
+    {#if progress}<p class="muted">
+        Closing this dialog stops the import and loads nothing, unless it is already committing.
+      </p>{/if}
     {#if replaced}<label class="stack">
         <span>Its rows are deleted first. Type <code>{replaced}</code> to confirm.</span><input bind:value={typed} />
       </label>{/if}

@@ -15,7 +15,7 @@
 
   // SQL from the URL only fills the editor. Even planning can run functions.
   let text = $state(param('sql'));
-  let values = $state<string[]>([]);
+  let values = $state<(string | undefined)[]>([]);
   let executor = $state('');
   let follow = $state('');
   const extras = $state<Record<string, boolean>>({});
@@ -67,7 +67,7 @@
         {pinned ? 'Unpin' : 'Pin to compare'}
       </button>
     </div>
-    <Editor bind:text onrun={run} />
+    <Editor bind:text toRun={(text) => statementAt(text, 0)} onrun={run} />
     <Parameters count={statement?.parameters ?? 0} bind:values />
     <div class="toolbar" role="group" aria-label="With Analyze">
       {#each Object.entries(EXTRAS) as [option, label] (option)}
@@ -108,5 +108,14 @@
   label {
     margin-right: 8px;
     white-space: nowrap;
+  }
+  @media (width < 640px) {
+    .plans {
+      flex-direction: column;
+      align-items: stretch;
+    }
+    .plans > :global(*) {
+      flex: none;
+    }
   }
 </style>

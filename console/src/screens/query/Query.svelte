@@ -46,6 +46,9 @@
       <button class="quiet" onclick={() => (dialog = 'history')}>History</button>
       <button class="quiet" onclick={() => (dialog = 'saved')}>Saved queries</button>
     </div>
+    {#if workspace.isUnstored}<p class="note warning" role="status">
+        The browser has no room for the text of a tab, so it is lost when you leave this page.
+      </p>{/if}
     {#key active}<QueryTab tab={active} />{/key}
   </div>
 </div>

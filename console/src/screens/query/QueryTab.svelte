@@ -39,6 +39,7 @@
   }
 
   async function run(chosen: Statement[]): Promise<void> {
+    if (!chosen.length) return;
     await tab.run(chosen, limit);
     // Completion learns the new names.
     if (tab.outcomes.some(({ tag }) => /^(CREATE|ALTER|DROP|COMMIT)/.test(tag))) reloadAll();
@@ -53,7 +54,7 @@
 <div class="toolbar">
   <button
     class="primary"
-    title="Run the selection, or the statement at the cursor (Ctrl-Enter)"
+    title="Run the selection, or the marked statement (Ctrl-Enter)"
     disabled={tab.isRunning}
     onclick={() => run(current())}
   >
@@ -88,7 +89,13 @@
     {#each LIMITS as it (it)}<option value={it}>{integer(it)} rows</option>{/each}
   </select>
 </div>
-<Editor bind:this={editor} bind:text={tab.text} error={underline} onrun={(all) => run(all ? statements : current())} />
+<Editor
+  bind:this={editor}
+  bind:text={tab.text}
+  error={underline}
+  toRun={(text, { from, to }) => (from < to ? undefined : statementAt(text, from))}
+  onrun={(all) => run(all ? statements : current())}
+/>
 <Parameters count={statements.reduce((max, it) => Math.max(max, it.parameters), 0)} bind:values={tab.params} />
 {#if tab.outcomes.length > 1}
   <div class="toolbar">
@@ -109,7 +116,7 @@
   {#key outcome}<Outcome {outcome} bind:preferred={tab.view} />{/key}
 {:else}
   <p class="empty">
-    {tab.isRunning ? 'Running…' : 'Ctrl-Enter runs the statement at the cursor. With Shift, it runs all.'}
+    {tab.isRunning ? 'Running…' : 'Ctrl-Enter runs the marked statement. With Shift, it runs all.'}
   </p>
 {/if}
 

@@ -33,20 +33,28 @@
   const resource = new Resource(load);
   let name = $state('');
 
-  function save(event: SubmitEvent): void {
-    event.preventDefault();
-    const row = `(name, sql) VALUES (${literal(name)}, ${literal(text)})`;
-    propose(`Save ${name}`, `INSERT INTO ${TABLE} ${row} ON CONFLICT (owner, name) DO UPDATE SET sql = excluded.sql`);
+  const taken = $derived(resource.data?.find((it) => it.name === name));
+
+  /** Proposes a statement for a saved query, unless that has changed since it was listed. */
+  function change(verb: string, start: string, { name, sql }: Query): void {
+    const condition = `owner = current_user AND name = ${literal(name)} AND sql = ${literal(sql)}`;
+    pending.action = {
+      title: `${verb} ${name}`,
+      steps: [{ sql: `${start}\n  WHERE ${condition}`, rows: [`The saved query ${name}`] }],
+      note: 'The text that is saved under this name is lost.',
+    };
   }
 
-  function remove({ name }: Query): void {
-    propose(`Delete ${name}`, `DELETE FROM ${TABLE} WHERE owner = current_user AND name = ${literal(name)}`);
+  function save(event: SubmitEvent): void {
+    event.preventDefault();
+    if (taken) change('Replace', `UPDATE ${TABLE} SET sql = ${literal(text)}`, taken);
+    else propose(`Save ${name}`, `INSERT INTO ${TABLE} (name, sql) VALUES (${literal(name)}, ${literal(text)})`);
   }
 </script>
 
 {#snippet actions(row: Query)}
   <button class="small" onclick={() => onopen(row.sql)}>Open</button>
-  <button class="small" onclick={() => remove(row)}>Delete</button>
+  <button class="small" onclick={() => change('Delete', `DELETE FROM ${TABLE}`, row)}>Delete</button>
 {/snippet}
 
 {#if !pending.action}
@@ -66,7 +74,7 @@
           />
           <form class="row" onsubmit={save}>
             <input class="grow" aria-label="Name" placeholder="A name for the current tab" bind:value={name} />
-            <button class="primary" disabled={!name || !text.trim()}>Save</button>
+            <button class="primary" disabled={!name || !text.trim()}>{taken ? 'Replace' : 'Save'}</button>
           </form>
         {:else}
           <p>Saved queries need a table in this database. A superuser creates it once, for all roles.</p>

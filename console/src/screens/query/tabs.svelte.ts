@@ -5,6 +5,7 @@ import { controlsTransaction, type Statement } from '../../sql/split';
 import { login } from '../../state/login.svelte';
 import { runShowingRows } from './changes';
 import { record } from './history';
+import { merge } from './merge';
 
 export interface Outcome extends Result {
   statement: Statement;
@@ -19,7 +20,7 @@ const LOCKS = `SELECT relation::regclass AS relation, mode FROM pg_catalog.pg_lo
 
 export class Tab {
   text = $state('');
-  params = $state<string[]>([]);
+  params = $state<(string | undefined)[]>([]);
   outcomes = $state.raw<Outcome[]>([]);
   /** The outcome on display. */
   shown = $state(0);
@@ -113,19 +114,30 @@ export class Tab {
 export class Workspace {
   tabs = $state.raw<Tab[]>([]);
   active = $state(0);
+  /** The browser has not stored the text of some tab, which is too long or has found no room. */
+  isUnstored = $state(false);
   readonly #key: string;
+  /** The texts of this page when it last read or wrote the store. */
+  #base: string[];
 
   constructor(readonly database: string) {
     this.#key = `tabs ${JSON.stringify([login.current?.user, database])}`;
-    const texts: string[] = JSON.parse(localStorage.getItem(this.#key) ?? '[""]');
-    this.tabs = texts.map((text) => new Tab(database, text));
+    this.#base = this.#stored();
+    this.tabs = (this.#base.length ? this.#base : ['']).map((text) => new Tab(database, text));
+  }
+
+  #stored(): string[] {
+    return JSON.parse(localStorage.getItem(this.#key) ?? '[]');
   }
 
   save(): void {
-    localStorage.setItem(
-      this.#key,
-      JSON.stringify(this.tabs.map(({ text }) => (text.length > MAX_STORED_LENGTH ? '' : text))),
-    );
+    const own = this.tabs.map(({ text }) => text).filter((text) => text.length <= MAX_STORED_LENGTH);
+    try {
+      localStorage.setItem(this.#key, JSON.stringify(merge(this.#stored(), this.#base, own)));
+      [this.#base, this.isUnstored] = [own, own.length < this.tabs.length];
+    } catch {
+      this.isUnstored = true;
+    }
   }
 
   add(text = ''): void {
@@ -143,6 +155,10 @@ export class Workspace {
 }
 
 const workspaces: Record<string, Workspace> = {};
+
+addEventListener('beforeunload', (event) => {
+  if (Object.values(workspaces).some(({ isUnstored }) => isUnstored)) event.preventDefault();
+});
 
 export function workspaceOf(database: string): Workspace {
   return (workspaces[`${login.current?.token} ${database}`] ??= new Workspace(database));

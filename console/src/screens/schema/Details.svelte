@@ -80,4 +80,12 @@
   h3 {
     margin: 4px 0 -8px;
   }
+  @media (width < 640px) {
+    aside {
+      width: auto;
+      height: 60%;
+      border-top: 1px solid var(--border);
+      border-left: 0;
+    }
+  }
 </style>

@@ -1,8 +1,7 @@
 <!-- The objects of one kind, in the database or in one table. -->
 <script lang="ts">
   import type { Component } from 'svelte';
-  import { entries, label, USER_RELATION, type Entry, type Relation } from '../../api/catalog';
-  import { Drop } from '../../form';
+  import { label, type Entry, type Relation } from '../../api/catalog';
   import { openForm, propose } from '../../state/action.svelte';
   import { Resource } from '../../state/resource.svelte';
   import { href } from '../../state/route.svelte';
@@ -10,15 +9,14 @@
   import Panel from '../../ui/Panel.svelte';
   import Search, { matches } from '../../ui/Search.svelte';
   import Table from '../../ui/Table.svelte';
-  import type { FormProps, Kind } from './kind';
+  import Drop from './forms/Drop.svelte';
+  import { list, openOn, type FormProps, type Kind } from './kind';
 
   let { kind, table }: { kind: Kind; table?: Relation } = $props();
 
   const { title, noun, create, edit } = $derived(kind);
   const oid = $derived(table?.oid);
-  const resource = new Resource(() =>
-    oid ? entries(kind.select('c.oid = $1'), [oid]) : entries(kind.select(USER_RELATION)),
-  );
+  const resource = new Resource(() => list(kind, oid));
   const columns = $derived(kind.columns.filter(({ key }) => !table || key !== 'relation'));
   const nameOf = ({ schema = 'public', name }: Entry): string => label({ schema, name });
 </script>
@@ -36,8 +34,10 @@
       >
         {entry.verb}
       </button>{/if}
-    {#if edit}<button class="small" onclick={() => openForm(edit, { entry, table })}>Edit</button>{/if}
-    {#if entry.drop}<button class="small" onclick={() => openForm(Drop, { noun, name: entry.name, sql: entry.drop })}>
+    {#if edit}<button class="small" onclick={() => openOn(kind, entry, oid, edit, (entry) => ({ entry, table }))}>
+        Edit
+      </button>{/if}
+    {#if entry.drop}<button class="small" onclick={() => openOn(kind, entry, oid, Drop, (entry) => ({ noun, entry }))}>
         Drop
       </button>{/if}
   </span>

@@ -1,20 +1,21 @@
 <!-- One table with all its parts. -->
 <script lang="ts">
-  import { entries, label, relations } from '../../api/catalog';
-  import { Drop } from '../../form';
-  import { openForm } from '../../state/action.svelte';
+  import { label, relations } from '../../api/catalog';
   import { Resource } from '../../state/resource.svelte';
   import { go, href } from '../../state/route.svelte';
   import Badge from '../../ui/Badge.svelte';
   import Loaded from '../../ui/Loaded.svelte';
+  import Drop from './forms/Drop.svelte';
   import TableForm from './forms/Table.svelte';
+  import { list, openOn } from './kind';
   import { TABLES } from './kinds';
   import Objects from './Objects.svelte';
   import { OF_TABLE } from './parts';
 
   let { oid }: { oid: string } = $props();
 
-  const resource = new Resource(() => Promise.all([relations(oid), entries(TABLES.select('c.oid = $1'), [oid])]));
+  const resource = new Resource(() => Promise.all([relations(oid), list(TABLES, oid)]));
+  const onDone = (): void => go('schema', { view: 'tables' });
 </script>
 
 <Loaded {resource}>
@@ -26,16 +27,10 @@
           {#if table.row_security === 't'}<Badge tone="accent" text="row security" />{/if}
           <span class="grow muted clip">{entry.comment}</span>
           <a class="button" href={href('data', { table: oid })}>Rows</a>
-          <button onclick={() => openForm(TableForm, { entry })}>Edit table</button>
+          <button onclick={() => openOn(TABLES, entry, oid, TableForm, (entry) => ({ entry }))}>Edit table</button>
           <button
             class="bad"
-            onclick={() =>
-              openForm(Drop, {
-                noun: 'table',
-                name: entry.name,
-                sql: entry.drop,
-                onDone: () => go('schema', { view: 'tables' }),
-              })}
+            onclick={() => openOn(TABLES, entry, oid, Drop, (entry) => ({ noun: 'table', entry, onDone }))}
           >
             Drop table
           </button>

@@ -11,10 +11,10 @@ import Sequence from './forms/Sequence.svelte';
 import Table from './forms/Table.svelte';
 import Type from './forms/Type.svelte';
 import View from './forms/View.svelte';
-import { RELATIONS, type Kind } from './kind';
+import { address, RELATIONS, type Kind } from './kind';
 import { POLICIES, TRIGGERS } from './parts';
 
-const OF_RELATION = 'n.nspname AS schema, c.relname AS name, pg_get_userbyid(c.relowner) AS owner';
+const OF_RELATION = `n.nspname AS schema, c.relname AS name, pg_get_userbyid(c.relowner) AS owner, ${address('pg_class', 'c.oid')}`;
 const OWNER = { label: 'Owner', key: 'owner' };
 const ROWS = { label: 'Estimated rows', key: 'rows', format: integer };
 
@@ -55,7 +55,7 @@ const FUNCTIONS: Kind = {
   select: () => `
     SELECT nspname AS schema, proname AS name, pg_get_function_arguments(p.oid) AS arguments, pg_get_function_result(p.oid) AS result,
       lanname AS language, CASE WHEN prosecdef THEN pg_get_userbyid(proowner)::text ELSE 'the caller' END AS runs_as,
-      pg_get_functiondef(p.oid) AS definition,
+      pg_get_functiondef(p.oid) AS definition, ${address('pg_proc', 'p.oid')},
       format('DROP %s %s', CASE prokind WHEN 'p' THEN 'PROCEDURE' ELSE 'FUNCTION' END, p.oid::regprocedure) AS drop
     FROM pg_proc p JOIN pg_namespace n ON n.oid = pronamespace JOIN pg_language l ON l.oid = prolang
     WHERE prokind IN ('f', 'p') AND lanname <> 'internal' AND ${USER_SCHEMA} AND ${inNoExtension('p.oid', 'pg_proc')} ORDER BY 1, 2, 3`,
@@ -81,7 +81,7 @@ const TYPES: Kind = {
   select: () => `
     SELECT nspname AS schema, typname AS name, pg_get_userbyid(typowner) AS owner, typnotnull AS required, typdefault AS default,
       CASE typtype WHEN 'e' THEN 'enum' WHEN 'd' THEN 'domain' WHEN 'c' THEN 'composite' ELSE 'range' END AS kind,
-      format_type(coalesce(rngsubtype, nullif(typbasetype, 0)), typtypmod) AS base,
+      format_type(coalesce(rngsubtype, nullif(typbasetype, 0)), typtypmod) AS base, ${address('pg_type', 't.oid')},
       (SELECT json_agg(json_build_object('stored', name, 'name', name, 'sql', sql) ORDER BY position) FROM ${MEMBERS}) AS members,
       (SELECT string_agg(concat_ws(' ', name, nullif(sql, '')), ', ' ORDER BY position) FROM ${MEMBERS}) AS summary,
       format('DROP %s %s', CASE typtype WHEN 'd' THEN 'DOMAIN' ELSE 'TYPE' END, t.oid::regtype) AS drop
@@ -103,8 +103,9 @@ const SEQUENCES: Kind = {
   select: () => `
     SELECT schemaname AS schema, sequencename AS name, sequenceowner AS owner, data_type AS type, last_value AS last,
       increment_by AS increment, min_value AS min, max_value AS max, cache_size AS cache, cycle,
-      format('DROP SEQUENCE %I.%I', schemaname, sequencename) AS drop
-    FROM pg_sequences WHERE schemaname !~ '^pg_' ORDER BY 1, 2`,
+      format('DROP SEQUENCE %I.%I', schemaname, sequencename) AS drop,
+      ${address('pg_class', 'c.oid')}
+    FROM ${RELATIONS} JOIN pg_sequences ON schemaname = nspname AND sequencename = relname WHERE schemaname !~ '^pg_' ORDER BY 1, 2`,
   columns: [
     { label: 'Type', key: 'type', mono: true, wide: true },
     { label: 'Last value', key: 'last', format: integer },
@@ -121,7 +122,7 @@ const EXTENSIONS: Kind = {
   noun: 'extension',
   select: () => `
     SELECT name, comment, installed_version, CASE WHEN installed_version IS NULL THEN 'Install' END AS verb,
-      format('CREATE EXTENSION %I CASCADE', name) AS command,
+      format('CREATE EXTENSION %I CASCADE', name) AS command, ${address('pg_extension', '(SELECT oid FROM pg_extension WHERE extname = name)')},
       CASE WHEN installed_version IS NOT NULL THEN format('DROP EXTENSION %I', name) END AS drop
     FROM pg_available_extensions ORDER BY installed_version IS NULL, 1`,
   columns: [
@@ -149,7 +150,7 @@ const SCHEMAS: Kind = {
   noun: 'schema',
   select: () => `
     SELECT nspname AS name, pg_get_userbyid(nspowner) AS owner, obj_description(oid, 'pg_namespace') AS comment,
-      format('DROP SCHEMA %I', nspname) AS drop
+      format('DROP SCHEMA %I', nspname) AS drop, ${address('pg_namespace', 'oid')}
     FROM pg_namespace n WHERE ${USER_SCHEMA} ORDER BY 1`,
   columns: [{ label: 'Comment', key: 'comment', wide: true }, OWNER],
   create: Namespace,

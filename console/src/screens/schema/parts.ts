@@ -7,7 +7,7 @@ import Definition from './forms/Definition.svelte';
 import Index from './forms/Index.svelte';
 import Policy from './forms/Policy.svelte';
 import Trigger from './forms/Trigger.svelte';
-import { RELATIONS, type Kind } from './kind';
+import { address, RELATIONS, type Kind } from './kind';
 
 const COLUMNS: Kind = {
   title: 'Columns',
@@ -18,7 +18,7 @@ const COLUMNS: Kind = {
       CASE WHEN attcollation <> t.typcollation THEN attcollation::regcollation::text END AS collation,
       concat_ws(', ', CASE WHEN attnotnull THEN 'not null' END, CASE WHEN attidentity <> '' THEN 'identity' END,
         CASE WHEN attgenerated <> '' THEN 'generated' END) AS traits,
-      format('ALTER TABLE %s DROP COLUMN %I', c.oid::regclass, attname) AS drop
+      format('ALTER TABLE %s DROP COLUMN %I', c.oid::regclass, attname) AS drop, ${address('pg_class', 'c.oid', 'attnum')}
     FROM ${RELATIONS} JOIN pg_attribute ON attrelid = c.oid JOIN pg_type t ON t.oid = atttypid
     LEFT JOIN pg_attrdef ON adrelid = c.oid AND adnum = attnum
     WHERE attnum > 0 AND NOT attisdropped AND ${scope} ORDER BY attnum`,
@@ -38,7 +38,7 @@ const CONSTRAINTS: Kind = {
   select: (scope) => `
     SELECT conname AS name, pg_get_constraintdef(k.oid) AS definition, CASE WHEN NOT convalidated THEN 'Validate' END AS verb,
       format('ALTER TABLE %s VALIDATE CONSTRAINT %I', c.oid::regclass, conname) AS command,
-      format('ALTER TABLE %s DROP CONSTRAINT %I', c.oid::regclass, conname) AS drop
+      format('ALTER TABLE %s DROP CONSTRAINT %I', c.oid::regclass, conname) AS drop, ${address('pg_constraint', 'k.oid')}
     FROM ${RELATIONS} JOIN pg_constraint k ON conrelid = c.oid WHERE contype NOT IN ('t', 'n') AND ${scope} ORDER BY contype <> 'p', 1`,
   columns: [{ label: 'Definition', key: 'definition', mono: true, wide: true }],
   create: Constraint,
@@ -48,7 +48,7 @@ const INDEXES: Kind = {
   title: 'Indexes',
   noun: 'index',
   select: (scope) => `
-    SELECT x.relname AS name, pg_get_indexdef(x.oid) AS definition, coalesce(s.idx_scan, 0) AS scans,
+    SELECT x.relname AS name, pg_get_indexdef(x.oid) AS definition, coalesce(s.idx_scan, 0) AS scans, ${address('pg_class', 'x.oid')},
       CASE WHEN NOT EXISTS (SELECT FROM pg_constraint WHERE conindid = x.oid AND contype <> 'f')
         THEN format('DROP INDEX %s%s', CASE x.relkind WHEN 'i' THEN 'CONCURRENTLY ' END, x.oid::regclass) END AS drop
     FROM ${RELATIONS} JOIN pg_index i ON indrelid = c.oid JOIN pg_class x ON x.oid = i.indexrelid
@@ -65,7 +65,7 @@ export const TRIGGERS: Kind = {
   title: 'Triggers',
   noun: 'trigger',
   select: (scope) => `
-    SELECT tgname AS name, c.oid::regclass AS relation, tgfoid::regprocedure AS function, s.drop,
+    SELECT tgname AS name, c.oid::regclass AS relation, tgfoid::regprocedure AS function, s.drop, ${address('pg_trigger', 't.oid')},
       concat(CASE WHEN tgtype & 2 > 0 THEN 'before ' WHEN tgtype & 64 > 0 THEN 'instead of ' ELSE 'after ' END,
         concat_ws(', ', CASE WHEN tgtype & 4 > 0 THEN 'insert' END, CASE WHEN tgtype & 16 > 0 THEN 'update' END,
           CASE WHEN tgtype & 8 > 0 THEN 'delete' END, CASE WHEN tgtype & 32 > 0 THEN 'truncate' END)) AS fires,
@@ -100,7 +100,7 @@ export const POLICIES: Kind = {
       (SELECT coalesce(string_agg(rolname, ', '), 'PUBLIC') FROM pg_roles WHERE oid = ANY (polroles)) AS grantees,
       pg_get_expr(polqual, polrelid) AS using, pg_get_expr(polwithcheck, polrelid) AS check, obj_description(p.oid, 'pg_policy') AS comment,
       CASE WHEN NOT c.relrowsecurity THEN 'none: row security is off' WHEN polpermissive THEN 'permissive' ELSE 'restrictive' END AS effect,
-      format('DROP POLICY %I ON %s', polname, c.oid::regclass) AS drop
+      format('DROP POLICY %I ON %s', polname, c.oid::regclass) AS drop, ${address('pg_policy', 'p.oid')}
     FROM ${RELATIONS} JOIN pg_policy p ON polrelid = c.oid WHERE ${scope} ORDER BY c.relname, 1`,
   columns: [
     { label: 'Table', key: 'relation' },

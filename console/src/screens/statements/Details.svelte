@@ -12,6 +12,7 @@
   import { parse } from '../plan/steps';
   import Tree from '../plan/Tree.svelte';
   import { captures, latencies, plans, type Statement } from './history';
+  import { runnable } from './runnable';
 
   let { id, statement }: { id: string; statement: Statement } = $props();
 
@@ -35,7 +36,7 @@
   {#snippet tools()}
     <label class="row muted">Slower than <input type="number" min="0" bind:value={threshold} /> ms</label>
     <button onclick={capture}>Capture</button>
-    <a class="button" href={href('plan', { sql: statement.query ?? '' })}>Open in Plan</a>
+    <a class="button" href={href('plan', { sql: runnable(statement.query ?? '') })}>Open in Plan</a>
     <button class="quiet" onclick={() => setParams({ id: undefined })}>Close</button>
   {/snippet}
   <Loaded resource={used}>

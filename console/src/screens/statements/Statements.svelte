@@ -16,7 +16,8 @@
   /** A smaller change of the mean time is not colored. */
   const NOTABLE = 0.25;
 
-  const resource = new Resource(() => ranked(rangeSeconds()), refreshInterval);
+  let limit = $state(500);
+  const resource = new Resource(() => ranked(rangeSeconds(), limit), refreshInterval);
   const total = $derived(resource.data?.rows.reduce((sum, it) => sum + Number(it.total), 0) ?? 0);
   const opened = $derived(resource.data?.rows.find((it) => it.id === param('id')));
 </script>
@@ -44,6 +45,7 @@
         <Table
           rows={found.rows.filter((it) => matches(it.query, it.roles))}
           id="id"
+          bind:limit
           empty="No statement was found in this time range."
           columns={[
             { label: 'Statement', key: 'query', cell: text, mono: true, wide: true },

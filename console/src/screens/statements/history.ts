@@ -10,11 +10,10 @@ export type PlanUse = Record<'id' | 'calls' | 'last', string> & Record<'plan' | 
 export type Capture = Record<'time' | 'query' | 'parameters' | 'settings' | 'total' | 'lock_wait', string> &
   Record<'error' | 'plan', Value>;
 
-const MAX_STATEMENTS = 500;
 const TWO_SPANS = `now() - $1::int * interval '2s', 'infinity'`;
 const OF_STATEMENT = `${THIS_DATABASE} AND queryid = $2::bigint`;
 
-export function ranked(seconds: number): Promise<Rows<Statement>> {
+export function ranked(seconds: number, limit: number): Promise<Rows<Statement>> {
   return queryWithWarnings(
     `
     SELECT queryid AS id, query, roles, calls, errors, rows, total, total / nullif(calls, 0) AS mean,
@@ -26,7 +25,7 @@ export function ranked(seconds: number): Promise<Rows<Statement>> {
           FROM (SELECT *, time >= date_trunc('minute', now() - $1::int * interval '1s') AS is_now
                 FROM pg_statement_history(${TWO_SPANS}) WHERE ${THIS_DATABASE}) h GROUP BY 1) s
     LEFT JOIN (SELECT queryid, min(query) AS query FROM pg_plans(${SPAN}) WHERE ${THIS_DATABASE} GROUP BY 1) p USING (queryid)
-    WHERE total IS NOT NULL AND coalesce(strpos(query, $2), 0) = 0 ORDER BY total DESC LIMIT ${MAX_STATEMENTS}`,
+    WHERE total IS NOT NULL AND coalesce(strpos(query, $2), 0) = 0 ORDER BY total DESC LIMIT ${limit}`,
     [String(seconds), MARK],
   );
 }
@@ -58,7 +57,7 @@ export function latencies(seconds: number, id: string): Promise<Series> {
 export function captures(id: string): Promise<Capture[]> {
   return query(
     `
-    SELECT time, query, array_to_string(parameters, ', ', 'NULL') AS parameters, array_to_string(settings, '; ') AS settings,
+    SELECT to_char(time AT TIME ZONE 'UTC', 'YYYY-MM-DD HH24:MI:SS.US "UTC"') AS time, query, array_to_string(parameters, ', ', 'NULL') AS parameters, array_to_string(settings, '; ') AS settings,
            total_time AS total, lock_wait_time AS lock_wait, error, plan
     FROM pg_captures WHERE ${THIS_DATABASE} AND queryid = $1::bigint ORDER BY time DESC LIMIT 5`,
     [id],

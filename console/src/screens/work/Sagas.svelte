@@ -13,16 +13,22 @@
   type Saga = Record<'id' | 'name' | 'state' | 'started_by' | 'age', string> & { error: Value };
   type Step = Record<'name' | 'compensates' | 'state' | 'attempts', string> & { error: Value };
 
-  const MAX_SAGAS = 20;
+  const PAGE = 20;
+  /** A step keeps its last error after a retry has succeeded. */
+  const UNRESOLVED = `state NOT IN ('done', 'skipped')`;
+  const ORDER = `state <> 'stuck', ended IS NOT NULL, id DESC`;
+  let limit = $state(PAGE + 1);
   const resource = new Resource(async () => {
     const id = /^\d{1,18}$/.test(param('saga')) ? param('saga') : undefined;
     const sagas = await query<Saga>(`
-      SELECT id, name, state, started_by, error, extract(epoch FROM now() - started) AS age FROM pg_sagas
-      ORDER BY state <> 'stuck', ended IS NOT NULL, id DESC LIMIT ${MAX_SAGAS}`);
+      SELECT id, name, state, started_by, extract(epoch FROM now() - started) AS age,
+        (SELECT error FROM pg_saga_steps WHERE saga = s.id AND error IS NOT NULL AND ${UNRESOLVED} ORDER BY began DESC LIMIT 1) AS error
+      FROM (SELECT id, name, state, started_by, started, ended FROM pg_sagas ORDER BY ${ORDER} LIMIT ${limit}) s
+      ORDER BY ${ORDER}`);
     const shown = id ?? sagas[0]?.id;
     const steps = shown
       ? await query<Step>(
-          `SELECT name, compensates, state, attempts, error FROM pg_saga_steps WHERE saga = $1
+          `SELECT name, compensates, state, attempts, CASE WHEN ${UNRESOLVED} THEN error END AS error FROM pg_saga_steps WHERE saga = $1
       ORDER BY compensates, CASE WHEN compensates THEN -step ELSE step END`,
           [shown],
         )
@@ -48,12 +54,14 @@
   </span>
 {/snippet}
 
-<Panel title="Sagas" about="Stuck ones first, then the latest; at most {MAX_SAGAS}">
+<Panel title="Sagas" about="Stuck ones first, then the latest">
   <Loaded {resource}>
     {#snippet children({ sagas, shown, steps })}
       <Table
         rows={sagas}
         id="id"
+        page={PAGE}
+        bind:limit
         empty="No saga has started. CREATE SAGA defines one."
         columns={[
           { label: 'Saga', key: 'id', format: String },

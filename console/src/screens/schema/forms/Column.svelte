@@ -2,6 +2,7 @@
   import { Check, draft, Field, Form } from '../../../form';
   import { clauses, identifier, literal, qualified, type Optional } from '../../../sql/quote';
   import { Resource } from '../../../state/resource.svelte';
+  import { ofRetype } from '../consequences';
   import type { FormProps } from '../kind';
   import { typeNames } from './choices';
 
@@ -63,6 +64,7 @@
   {statements}
   needs={[form.name, form.type]}
   resources={[types]}
+  consequences={isRetyped && table ? ofRetype(table, old, form.type, form.using) : undefined}
 >
   <Field label="Name" bind:value={form.name} />
   <Field label="Type" kind="sql" suggestions={types.data} bind:value={form.type} />

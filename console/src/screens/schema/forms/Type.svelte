@@ -2,6 +2,7 @@
   import X from '@lucide/svelte/icons/x';
   import { Check, draft, Field, Form, Name } from '../../../form';
   import { Resource } from '../../../state/resource.svelte';
+  import { ofAttributes } from '../consequences';
   import type { FormProps } from '../kind';
   import { typeNames } from './choices';
   import { alterType, createType, type UserType } from './types';
@@ -15,6 +16,9 @@
     () => entry,
   );
   const noun = $derived(NOUNS[form.kind]);
+  const removed = $derived(
+    old.members.flatMap(({ stored }) => (stored && !form.members.some((it) => it.stored === stored) ? stored : [])),
+  );
   const hasBase = $derived(form.kind === 'domain' || form.kind === 'range');
 </script>
 
@@ -23,6 +27,7 @@
   statements={entry ? alterType(old, form) : [createType(form)]}
   needs={[form.name, form.schema, !hasBase || form.base]}
   resources={[types]}
+  consequences={old.kind === 'composite' && removed.length ? ofAttributes(old, removed) : undefined}
 >
   <Name bind:name={form.name} bind:schema={form.schema} />
   <Field label="Kind" choices={Object.keys(NOUNS)} disabled={!!entry} bind:value={form.kind} />
