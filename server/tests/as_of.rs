@@ -188,7 +188,8 @@ async fn the_timestamp_of_one_query_is_not_that_of_the_next() {
 }
 
 /// Statements that give the role `reader` more, and a query that would then show it a deleted row.
-const WIDENINGS: [(&str, &str); 11] = [
+const WIDENINGS: [(&str, &str); 12] = [
+    ("create or replace function admits(n int) returns bool return true", "select note from tested"),
     ("grant select on closed to reader", "table closed"),
     ("grant select (note) on partial to reader", "select note from partial"),
     ("grant usage on schema hidden to reader", "table hidden.notes"),
@@ -210,8 +211,17 @@ async fn no_new_right_shows_rows_that_were_deleted_before_it() {
     let dir = tempfile::tempdir().unwrap();
     let server = start(options(dir.path())).await;
     let (admin, reader) = (connect(&server).await, connect(&server).await);
-    let tables =
-        ["base", "closed", "partial", "hidden.notes", "given", "filtered", "restricted", "unguarded"];
+    let tables = [
+        "base",
+        "closed",
+        "partial",
+        "hidden.notes",
+        "given",
+        "filtered",
+        "restricted",
+        "unguarded",
+        "tested",
+    ];
     let on_each = |sql: &str| tables.map(|table| sql.replace('%', table)).join(";");
     let create =
         on_each("create table % as values (1, 'kept'), (2, 'deleted'); alter table % rename column2 to note");
@@ -225,6 +235,8 @@ async fn no_new_right_shows_rows_that_were_deleted_before_it() {
         create policy first on restricted as restrictive using (column1 = 1);
         create function plain() returns setof text as 'select note from base' language sql;
         create function lent() returns setof text security definer as 'select note from base' language sql;
+        create function admits(n int) returns bool return n = 1; grant select on tested to reader;
+        alter table tested enable row level security; create policy first on tested using (admits(column1));
         revoke execute on function lent from public"
     );
     admin.batch_execute(&setup).await.unwrap();
@@ -240,6 +252,7 @@ async fn no_new_right_shows_rows_that_were_deleted_before_it() {
         rows
     };
     assert_eq!(past("table filtered").await.unwrap(), ["1|kept"]);
+    assert_eq!(past("table tested").await.unwrap(), ["1|kept"]);
     for (widening, query) in WIDENINGS {
         admin.batch_execute(widening).await.unwrap();
         assert!(one(&reader, query).await.ends_with("kept"), "{widening}");

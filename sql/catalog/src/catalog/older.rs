@@ -78,6 +78,15 @@ impl CatalogSnapshot {
         next
     }
 
+    /// Whether `followed_by` may have left out a NOT NULL of a table, so that its columns must not be copied.
+    pub fn hides_not_null(&self, table: Oid) -> bool {
+        let older = self.older.as_ref().filter(|older| older.now.version != self.version);
+        let both = self.table(table).zip(older.and_then(|older| older.now.table(table)));
+        let Some((used, latest)) = both else { return false };
+        let is_nullable = |number: i16| used.column(number).is_some_and(|column| !column.not_null);
+        latest.live_columns().any(|column| column.not_null && is_nullable(column.number))
+    }
+
     /// Whether the rows of the transaction's snapshot have their entries in an index, and meet its constraint.
     pub fn is_index_readable(&self, index: &IndexDescriptor) -> bool {
         let Some(OlderSnapshot { then, .. }) = &self.older else { return index.is_valid() };
@@ -89,12 +98,13 @@ impl CatalogSnapshot {
         index.is_valid() && (!has_old_rows || was_built())
     }
 
-    /// The table of a partition tree that was rewritten with other columns after the transaction's snapshot, if there is one.
+    /// The table of a partition tree that was rewritten with other columns after the transaction's snapshot, or created since in
+    /// the place of a namesake, if there is one.
     pub fn rewritten_since_snapshot(&self, root: Oid) -> Option<&TableDescriptor> {
         let then = &self.older.as_ref()?.then;
-        self.partition_tree(root).into_iter().find(|new| {
-            then.table(new.oid)
-                .is_some_and(|old| old.storage_id != new.storage_id && !has_same_columns(old, new))
+        self.partition_tree(root).into_iter().find(|new| match then.table(new.oid) {
+            Some(old) => old.storage_id != new.storage_id && !has_same_columns(old, new),
+            None => then.relation(new.schema, &new.name).is_some(),
         })
     }
 }

@@ -6,7 +6,10 @@ use super::need::may_use;
 use super::object::require_schema;
 use super::{Object, is_subject};
 use crate::Oid;
-use crate::catalog::{CatalogSnapshot, Column, Descriptor, FunctionDescriptor, Policy, TableDescriptor};
+use crate::catalog::{
+    Bindings, CatalogSnapshot, Column, Descriptor, FunctionDescriptor, Policy, TableDescriptor,
+    stored_functions,
+};
 use crate::words::{PolicyCommand, Privileges};
 use std::collections::BTreeSet;
 
@@ -79,6 +82,27 @@ fn admits_more(then: TableIn<'_>, now: TableIn<'_>, role: Oid) -> bool {
     !is_subject(now.0, role, now.1)
         || new.iter().any(|policy| policy.permissive && !is_among(policy, &old))
         || old.iter().any(|policy| !policy.permissive && !is_among(policy, &new))
+        || (new.iter().any(|policy| may_call_user_code(policy)) && has_replaced_function(then.0, now.0))
+}
+
+/// The bindings of a text list its operators, casts and domains, and a view that it reads may call functions too.
+fn may_call_user_code(policy: &Policy) -> bool {
+    let names_object = |text: &str| {
+        stored_functions(text).next().is_some()
+            || Bindings::of(text).objects.iter().any(|(_, oid)| *oid >= Oid::FIRST_USER)
+    };
+    !policy.using_relations.is_empty() || policy.using.as_deref().is_some_and(names_object)
+}
+
+/// A body may call any function by name, so each one counts.
+fn has_replaced_function(then: &CatalogSnapshot, now: &CatalogSnapshot) -> bool {
+    then.objects().any(|object| match (&**object, now.function(object.oid())) {
+        (Descriptor::Function(old), Some(new)) => {
+            (old.source(), old.for_owner, old.owner, &old.settings)
+                != (new.source(), new.for_owner, new.owner, &new.settings)
+        }
+        _ => false,
+    })
 }
 
 fn read_policies<'c>((catalog, table): TableIn<'c>, role: Oid) -> Vec<&'c Policy> {

@@ -56,6 +56,10 @@ pub(super) async fn columns(
     {
         object.require(catalog, cx.info.role, Privileges::SELECT, source.name())?;
     }
+    if catalog.hides_not_null(source.oid()) {
+        let detail = format!("Table \"{}\" was altered after the transaction's snapshot.", source.name());
+        return Err(SqlError::schema_changed().with_detail(detail));
+    }
     let columns: Vec<Column> = columns.iter().filter(|c| !c.dropped).cloned().collect();
     let mut numbers = vec![];
     for column in columns {

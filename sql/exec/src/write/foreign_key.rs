@@ -167,7 +167,16 @@ async fn lock_referenced(
             {
                 return Ok(true);
             }
-            return Ok(Box::pin(lookup(&cx.node.db.view(snapshot), &found_by)).await?.is_some());
+            if Box::pin(lookup(&cx.node.db.view(snapshot), &found_by)).await?.is_some() {
+                return Ok(true);
+            }
+            // An index that was built after the snapshot cannot tell whether the snapshot has the key.
+            let catalog = cx.txn.catalog().snapshot();
+            if is_entry && catalog.index(index).is_some_and(|it| !catalog.is_index_readable(it)) {
+                let detail = "The referenced index was built after the transaction's snapshot.";
+                return Err(SqlError::schema_changed().with_detail(detail));
+            }
+            return Ok(false);
         }
         if let (Some(_), LatestSource::Committed(seen)) = (&parent.table.partition, found.source) {
             // Fails with 40001 if the row has moved to another partition.
