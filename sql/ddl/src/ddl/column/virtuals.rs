@@ -1,11 +1,13 @@
 //! What a virtual column cannot have, as in PostgreSQL 18: its values are not stored, and each reader evaluates its expression.
 
 use crate::access::ExecContext;
+use crate::bind::body::bind_stored_calling;
 use crate::bind::virtuals::column_value;
 use crate::catalog::{Column, IndexDescriptor, TableDescriptor};
 use crate::ddl::row_value::{RowValue, over_row};
 use crate::ddl::stored::StoredText;
 use crate::ir::{CastKind, Expr, ExprKind, rewrite};
+use crate::pgcatalog::expression::columns_read;
 use crate::plan::ColumnSource;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -59,12 +61,19 @@ pub(in crate::ddl) fn reject_index(
     table: &TableDescriptor,
     index: &IndexDescriptor,
 ) -> Result<()> {
+    let catalog = cx.txn.catalog().snapshot();
+    // An index would see a null in the whole row, where a query sees the value.
+    let reads_row = |text: &str, column: i16| {
+        bind_stored_calling(catalog, text, table, None)
+            .is_ok_and(|expr| columns_read(&expr).iter().any(|read| [0, column].contains(read)))
+    };
     reject(table, "indexes", |column| {
         let mut texts = index.columns.iter().flat_map(|it| &it.expr).chain(&index.predicate);
         index.columns.iter().any(|it| it.column == column.number)
             || index.include.contains(&column.number)
-            || texts
-                .any(|text| StoredText::new(text).reads(cx.txn.catalog().snapshot(), table, column.number))
+            || texts.any(|text| {
+                StoredText::new(text).reads(catalog, table, column.number) || reads_row(text, column.number)
+            })
     })
 }
 
