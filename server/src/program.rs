@@ -69,7 +69,7 @@ fn block_on(serve: impl Future<Output = Result<(), StartError>>) -> Result<(), S
     machine::raise_file_limit().map_err(|error| format!("cannot raise the limit of open files: {error}"))?;
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
-        .thread_stack_size(sql::resources::STACK)
+        .thread_stack_size(sql::stack::THREAD_STACK)
         .max_blocking_threads(MAX_THREADS)
         .build()
         .map_err(|error| format!("cannot start the runtime: {error}"))?;

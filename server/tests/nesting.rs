@@ -1,4 +1,5 @@
-//! Statements that would double at each level of nesting are answered, or fail with 54001.
+//! Statements that nest deeply, or would double at each level of nesting, are answered or fail with 54001. `tests/nesting` has a
+//! fuzzer for all productions.
 
 use crate::support::{self, one};
 
@@ -83,8 +84,31 @@ async fn a_chain_of_materialized_queries_ends_before_the_stack_does() {
         assert_eq!(one(&client, &query).await, "1");
         client.batch_execute(&format!("explain {query}")).await.unwrap();
     }
-    for query in [chain(801, 0), chain(700, 20)] {
+    for query in [chain(1200, 0), chain(700, 20)] {
         assert_eq!(client.batch_execute(&query).await.unwrap_err().code().unwrap().code(), "54001");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn statements_of_the_documented_depth_are_answered() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = support::start(support::options(dir.path())).await;
+    let client = support::connect(&server).await;
+    let around = |open: &str, core: &str, close: &str| open.repeat(1000) + core + &close.repeat(1000);
+    let down = "begin if n = 0 then return 1; end if; return (select down(n - 1) from t); end";
+    let down = format!("create function down(n int) returns int language plpgsql as '{down}'");
+    client.batch_execute(&format!("{SCHEMA}; {down}")).await.unwrap();
+    for query in [
+        format!("select {} from t", around("abs(", "a", ")")),
+        around("select * from (", "table t", ") q"),
+        format!("select a{} from t", " * 1".repeat(5000)),
+        format!("select a from t where a = 1{}", " or a + 1 = 0".repeat(5000)),
+        format!("select case{} else 1 end from t", " when a + 1 = 0 then 0".repeat(20_000)),
+        format!("select max(x) from (select 1 as x, 1{}) q", " union all select 0, 0".repeat(500)),
+        "select down(64)".to_owned(),
+        "select (('int' || repeat('[]', 3000000))::regtype = 'int[]'::regtype)::int".to_owned(),
+    ] {
+        assert_eq!(one(&client, &query).await, "1", "{}", &query[..15]);
     }
 }
 

@@ -56,5 +56,5 @@ pub use sql_state::{info, log, session_line, shared};
 pub use sql_syntax::{self as syntax, words};
 use sql_system::pgcatalog;
 use sql_types::quote;
-pub use sql_types::{Oid, Result, SqlError, SqlState, error, memory, oid, regex, registry, types};
+pub use sql_types::{Oid, Result, SqlError, SqlState, error, memory, oid, regex, registry, stack, types};
 pub use start::start;

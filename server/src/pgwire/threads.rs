@@ -41,6 +41,7 @@ impl NetworkThreads {
         let accept_runtime = Builder::new_multi_thread()
             .worker_threads(cores.max(MIN_ACCEPT_THREADS))
             .thread_name("accept")
+            .thread_stack_size(sql::stack::THREAD_STACK)
             .enable_all()
             .build()?;
         let connections = (0..cores).map(|_| Thread::start()).collect::<io::Result<_>>()?;
@@ -102,7 +103,7 @@ impl Thread {
         let runtime = Builder::new_current_thread().enable_all().build()?;
         let handle = runtime.handle().clone();
         let (stop, stopped) = oneshot::channel();
-        std::thread::Builder::new().name("network".into()).stack_size(sql::resources::STACK).spawn(
+        std::thread::Builder::new().name("network".into()).stack_size(sql::stack::THREAD_STACK).spawn(
             move || {
                 // It is never sent, only dropped.
                 let _ = runtime.block_on(stopped);

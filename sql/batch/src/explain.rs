@@ -153,6 +153,8 @@ struct Printer<'a> {
 impl Printer<'_> {
     /// An operator with everything below it. A flat list: every operator appears once.
     fn node(&self, plan: &Arc<dyn ExecutionPlan>) -> Result<Node> {
+        sql_types::interrupt::check(1000)?;
+        sql_types::stack::check()?;
         let node = if let Some(scan) = plan.downcast_ref::<ScanExec>() {
             return Ok(self.scan(plan, scan));
         } else if let Some(spill) = plan.downcast_ref::<WrapExec<Spill>>()

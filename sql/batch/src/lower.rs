@@ -157,8 +157,8 @@ pub(super) struct Lowerer {
     read_depth: Arc<std::sync::atomic::AtomicU32>,
 }
 
-/// Queries inside queries: deeper ones are rejected before the stack ends.
-const MAX_DEPTH: u32 = 100;
+/// The most bytes of stack that planning or running a plan takes for each operator.
+const OPERATOR_STACK: usize = 8 << 10;
 /// DataFusion adds LIMIT and OFFSET as signed numbers.
 const MAX_ROWS: usize = isize::MAX as usize;
 
@@ -215,9 +215,7 @@ impl Lowerer {
     /// Plans a query and everything in it.
     pub(super) fn query(&mut self, query: &Query) -> Result<Lowered> {
         self.env.cancel.check_with_deadline()?;
-        if self.depth.get() >= MAX_DEPTH {
-            return Err(SqlError::new(SqlState::STATEMENT_TOO_COMPLEX, "stack depth limit exceeded"));
-        }
+        sql_types::stack::check()?;
         if self.depth.get() == 0 {
             self.statement = self.query_properties(query);
             if !self.statement.allows(Rewrite::Prefetch) {
@@ -229,7 +227,14 @@ impl Lowerer {
         let lowered = self.query_in_frame(query.clone());
         self.frames.pop();
         self.depth.set(self.depth.get() - 1);
-        lowered
+        let lowered = lowered?;
+        self.checked_depth(height(&lowered.plan)).map(|_| lowered)
+    }
+
+    /// Returns how deep DataFusion recurses for a plan of that height and the WITH queries that it reads. It has no checks of its own.
+    fn checked_depth(&self, height: u32) -> Result<u32> {
+        let depth = self.read_depth.load(std::sync::atomic::Ordering::Relaxed) + height;
+        sql_types::stack::check_room(depth as usize * OPERATOR_STACK).map(|()| depth)
     }
 
     fn query_in_frame(&mut self, mut query: Query) -> Result<Lowered> {
@@ -377,4 +382,8 @@ fn has_running_limit(query: &Query) -> bool {
 /// A column of the plan, by its name as it is.
 fn column(name: &str) -> DfExpr {
     DfExpr::Column(Column::from_name(name))
+}
+
+fn height(plan: &LogicalPlan) -> u32 {
+    1 + plan.inputs().into_iter().map(height).max().unwrap_or(0)
 }

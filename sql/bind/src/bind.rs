@@ -61,6 +61,7 @@ mod scope;
 mod search;
 mod security;
 mod select;
+mod span;
 mod special;
 mod stored;
 mod subfield;
@@ -304,13 +305,11 @@ fn bind_with(
     };
     let mut params = std::mem::take(cx.params);
     let (catalog, search_path, session) = (cx.catalog, cx.search_path, cx.session);
-    let bound = syntax::with_deep_stack(statement.nesting, || {
-        let stored = params.stored.clone();
-        let mut binder = Binder::new(catalog, search_path, session, &mut params, &statement.text);
-        binder.names = stored.as_deref().map_or(Naming::Current, Naming::Stored);
-        configure(&binder.budget);
-        binder.statement(tree)
-    });
+    let stored = params.stored.clone();
+    let mut binder = Binder::new(catalog, search_path, session, &mut params, &statement.text);
+    binder.names = stored.as_deref().map_or(Naming::Current, Naming::Stored);
+    configure(&binder.budget);
+    let bound = binder.statement(tree);
     let checked = bound.and_then(|bound| {
         check_open_params(&bound, &params)?;
         params.check().map(|()| bound)

@@ -83,6 +83,7 @@ struct Pass<'p> {
 impl Pass<'_> {
     /// The sample of a table, or of all its partitions.
     async fn gather(&mut self, table: &TableDescriptor) -> Result<Sample> {
+        sql_types::stack::check()?;
         let catalog = self.catalog;
         let mut sample = self.read(table.oid, self.extent).await?;
         let partitions: Vec<&TableDescriptor> = catalog.children(table.oid).filter(is_partition).collect();

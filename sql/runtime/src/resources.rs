@@ -30,7 +30,6 @@ pub mod threads;
 
 pub use blocking_task::BlockingTask;
 pub use engine::Engine;
-pub use engine::STACK;
 pub use held::{HeldBytes, HeldRows};
 pub use memory::NodeMemory;
 pub use page_file::{Extent, PageFile};

@@ -444,9 +444,7 @@ fn filter_of(
         session: &cx.info,
         params: &mut params,
     };
-    let expr = syntax::with_deep_stack(statement.nesting, || {
-        bind::bind_expr(&mut bind_cx, &statement.text, tree, Some(table), None)
-    })?;
+    let expr = bind::bind_expr(&mut bind_cx, &statement.text, tree, Some(table), None)?;
     if expr.ty.oid != Oid::BOOL {
         let ty = crate::types::format_type(expr.ty.oid, -1);
         let message = format!("argument of WHERE must be type boolean, not type {ty}");

@@ -47,6 +47,7 @@ pub(crate) async fn call_function(
     args: Vec<Datum>,
     cx: &mut ExecContext<'_>,
 ) -> Result<Values> {
+    sql_types::stack::check_call()?;
     // An advisory lock that an earlier call has requested may be what protects this one.
     cx.info.settle().await?;
     check_dry_run(function, &args, cx)?;

@@ -86,6 +86,7 @@ fn steps(
     run @ (_, measurements): Run<'_>,
     cx: &mut ExecContext<'_>,
 ) -> Result<Node> {
+    sql_types::stack::check()?;
     let (mut node, result): (Option<Node>, _) = (None, measurements.of(query, Stage::Result));
     for (at, step) in query.steps.iter().enumerate() {
         let scan = item(explain, step.planned(), run, cx)?;

@@ -18,11 +18,8 @@ use crate::privilege::member::is_superuser;
 use crate::resources::RowStore;
 use crate::syntax::plpgsql::program::{Command, Op, QuerySource, ReturnKind, Target};
 use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::{Oid, Result, SqlError};
 use std::sync::Arc;
-
-/// The maximum nesting depth of bodies that run statements, through triggers too.
-const MAX_DEPTH: u16 = 64;
 
 /// A body with what it is bound to.
 pub(crate) struct Body {
@@ -124,9 +121,7 @@ fn current_session(session: &Arc<SessionInfo>, catalog: &CatalogSnapshot) -> Arc
 
 /// Runs a body to its end.
 pub(crate) async fn call(body: Body, cx: &mut ExecContext<'_>) -> Result<Returned> {
-    if cx.depth >= MAX_DEPTH {
-        return Err(SqlError::new(SqlState::STATEMENT_TOO_COMPLEX, "stack depth limit exceeded"));
-    }
+    sql_types::stack::check_call()?;
     if cx.depth == 0 {
         // Those of a statement that was broken off.
         cx.txn.callers.clear();

@@ -2,47 +2,42 @@
 
 use super::{Statement, parse};
 use sql_types::{Result, SqlError};
-use std::cell::RefCell;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, OnceLock};
+use std::cell::{Cell, OnceCell, RefCell};
+use std::rc::Rc;
 
 /// A step is a token or an expression. Short statements end before the first check.
 const STEPS_PER_CHECK: usize = 1024;
 
 thread_local! {
-    static CURRENT: RefCell<Option<Arc<CancelCheck>>> = const { RefCell::new(None) };
+    static CURRENT: RefCell<Option<Rc<CancelCheck>>> = const { RefCell::new(None) };
 }
 
-/// The threads of one parse share it. They run one at a time.
-pub(super) struct CancelCheck<F: ?Sized = dyn Fn() -> Result<()> + Send + Sync> {
-    steps: AtomicUsize,
-    error: OnceLock<SqlError>,
+struct CancelCheck<F: ?Sized = dyn Fn() -> Result<()>> {
+    steps: Cell<usize>,
+    error: OnceCell<SqlError>,
     check: F,
 }
 
 /// As `parse`, but it calls `check` now and then, and stops with its error.
-pub fn parse_cancellable(
-    text: &str,
-    check: impl Fn() -> Result<()> + Send + Sync + 'static,
-) -> Result<Vec<Statement>> {
-    let cancel: Arc<CancelCheck> =
-        Arc::new(CancelCheck { steps: AtomicUsize::new(0), error: OnceLock::new(), check });
-    let parsed = with_check(Some(cancel.clone()), || parse(text));
+pub fn parse_cancellable(text: &str, check: impl Fn() -> Result<()> + 'static) -> Result<Vec<Statement>> {
+    with_check(check, || parse(text))
+}
+
+/// Runs a parser that stops when the statement does for which this thread works. The error must reach the client.
+pub fn cancellable<T>(read: impl FnOnce() -> Result<T>) -> Result<T> {
+    with_check(|| sql_types::interrupt::check(usize::MAX), read)
+}
+
+fn with_check<T>(check: impl Fn() -> Result<()> + 'static, read: impl FnOnce() -> Result<T>) -> Result<T> {
+    let cancel: Rc<CancelCheck> = Rc::new(CancelCheck { steps: Cell::new(0), error: OnceCell::new(), check });
+    let _previous = Previous(CURRENT.replace(Some(cancel.clone())));
+    let parsed = read();
     // The parser may have taken the error for a reason to try another rule.
     cancel.error.get().cloned().map_or(parsed, Err)
 }
 
-pub(super) fn current() -> Option<Arc<CancelCheck>> {
-    CURRENT.with_borrow(Clone::clone)
-}
-
-pub(super) fn with_check<T>(cancel: Option<Arc<CancelCheck>>, work: impl FnOnce() -> T) -> T {
-    let _previous = Previous(CURRENT.replace(cancel));
-    work()
-}
-
 /// Restores the thread's previous check when it is dropped.
-struct Previous(Option<Arc<CancelCheck>>);
+struct Previous(Option<Rc<CancelCheck>>);
 
 impl Drop for Previous {
     fn drop(&mut self) {
@@ -53,13 +48,30 @@ impl Drop for Previous {
 /// Counts a step. After one has failed, all do.
 #[inline]
 pub(super) fn step() -> Result<()> {
+    steps(1)
+}
+
+/// Counts a step of a pass that may search or move all tokens at each of them. Returns whether the pass goes on. If not, the
+/// parse fails whatever the pass returns.
+#[inline]
+pub(super) fn goes_on(tokens: usize) -> bool {
+    tokens < STEPS_PER_CHECK || steps(tokens / (16 * STEPS_PER_CHECK) + 1).is_ok()
+}
+
+#[inline]
+fn steps(count: usize) -> Result<()> {
     CURRENT.with_borrow(|cancel| {
         let Some(cancel) = cancel else { return Ok(()) };
-        let steps = cancel.steps.load(Relaxed) + 1;
-        if steps.is_multiple_of(STEPS_PER_CHECK) {
-            (cancel.check)().map_err(|error| cancel.error.get_or_init(|| error).clone())?;
+        cancel.steps.update(|steps| steps + count);
+        if cancel.steps.get() >= STEPS_PER_CHECK {
+            cancel
+                .error
+                .get()
+                .cloned()
+                .map_or_else(|| (cancel.check)(), Err)
+                .map_err(|error| cancel.error.get_or_init(|| error).clone())?;
+            cancel.steps.set(0);
         }
-        cancel.steps.store(steps, Relaxed);
         Ok(())
     })
 }

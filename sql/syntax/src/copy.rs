@@ -3,7 +3,7 @@
 use super::cursor::Cursor;
 use super::{
     Copy, CopyEndpoint, CopyFormat, CopyHeader, CopyOnError, CopyOptions, CopyTarget, CopyVerbosity,
-    statement, with_parser,
+    with_parser,
 };
 use sql_types::{Result, SqlError, SqlState};
 use sqlparser::tokenizer::Token;
@@ -63,7 +63,7 @@ fn query_target(c: &mut Cursor<'_>) -> Result<CopyTarget> {
     }
     let inner = &c.tokens[start..c.at - 1];
     let end = super::lexer::offset_of(c.tokens[c.at - 1].span).unwrap_or(c.end);
-    let query = statement(c.text, inner.to_vec(), end)?;
+    let query = crate::innermost(c.text, inner, end)?;
     if !matches!(query.body, super::Body::Bindable(_)) {
         c.at = start;
         return Err(c.error());

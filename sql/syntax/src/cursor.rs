@@ -176,13 +176,13 @@ impl<'a> Cursor<'a> {
         Ok(items)
     }
 
-    /// Reads one item of a list, and sees nothing after the comma or parenthesis that ends it. `part` costs as much as the
+    /// Reads one item of a list, and sees nothing after the comma, parenthesis or semicolon that ends it. `part` costs as much as the
     /// tokens that it sees, so a long list stays linear.
     pub(crate) fn item<T>(&mut self, read: impl FnOnce(&mut Cursor<'a>) -> Result<T>) -> Result<T> {
         let mut depth = 0_usize;
         let length = self.tokens[self.at..].iter().position(|t| {
             match t.token {
-                Token::Comma | Token::RParen if depth == 0 => return true,
+                Token::Comma | Token::RParen | Token::SemiColon if depth == 0 => return true,
                 Token::LParen | Token::LBracket => depth += 1,
                 Token::RParen | Token::RBracket => depth = depth.saturating_sub(1),
                 _ => {}
@@ -255,10 +255,7 @@ impl<'a> Cursor<'a> {
     }
 
     /// Reads a part that `sqlparser` knows (an expression, a type, a column) and goes on after it.
-    pub fn part<T: Send>(
-        &mut self,
-        read: impl FnOnce(&mut Parser<'_>) -> Result<T, ParserError> + Send,
-    ) -> Result<T> {
+    pub fn part<T>(&mut self, read: impl FnOnce(&mut Parser<'_>) -> Result<T, ParserError>) -> Result<T> {
         let (part, used) = parse_part(self.text, &self.tokens[self.at..], self.end, read)?;
         self.at += used;
         Ok(part)

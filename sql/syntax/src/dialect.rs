@@ -79,12 +79,11 @@ impl Dialect for PhantomDialect {
 
     fn get_next_precedence(&self, parser: &Parser) -> Option<Result<u8, ParserError>> {
         let strength = match &parser.peek_token_ref().token {
+            Token::Word(word) if !is_infix_word(word) => self.prec_unknown(),
             Token::Word(word) => match word.keyword {
                 Keyword::COLLATE => COLLATE,
-                Keyword::NOTNULL => IS,
-                Keyword::NoKeyword if word.value == "isnull" && word.quote_style.is_none() => IS,
+                Keyword::NOTNULL | Keyword::NoKeyword => IS,
                 Keyword::OPERATOR => OTHER_OPERATOR,
-                Keyword::REGEXP | Keyword::RLIKE | Keyword::DIV | Keyword::XOR => self.prec_unknown(),
                 _ => return None,
             },
             Token::LBracket => SUBSCRIPT,
@@ -99,7 +98,7 @@ impl Dialect for PhantomDialect {
     }
 
     fn parse_prefix(&self, parser: &mut Parser) -> Option<Parsed> {
-        if super::cancel::step().is_err() {
+        if super::cancel::step().is_err() || sql_types::stack::check().is_err() {
             // After any other error, `sqlparser` backtracks.
             return Some(Err(ParserError::RecursionLimitExceeded));
         }
@@ -229,6 +228,18 @@ fn word_of(keyword: Keyword) -> String {
 
 fn class_of(keyword: Keyword) -> Option<KeywordClass> {
     if keyword == Keyword::NoKeyword { None } else { keywords::class(&word_of(keyword)) }
+}
+
+/// Whether a word can continue an expression. No other word gets a precedence.
+pub(super) fn is_infix_word(word: &Word) -> bool {
+    use Keyword::{
+        AND, AT, BETWEEN, COLLATE, ILIKE, IN, IS, LIKE, NOT, NOTNULL, OPERATOR, OR, OVERLAPS, SIMILAR,
+    };
+    match word.keyword {
+        AND | AT | BETWEEN | COLLATE | ILIKE | IN | IS | LIKE | NOT | NOTNULL | OPERATOR | OR | OVERLAPS
+        | SIMILAR => true,
+        _ => word.value == "isnull" && word.quote_style.is_none(),
+    }
 }
 
 fn is_other_operator(token: &Token) -> bool {
@@ -445,10 +456,11 @@ fn word_prefix(parser: &mut Parser, word: &Word, token: &TokenWithSpan) -> Optio
 /// The SIMILAR or FOR between the arguments of the SUBSTRING that begins here, or `NoKeyword` for the comma of an ordinary
 /// call. `sqlparser` reads the other forms.
 fn substring_keyword(parser: &Parser) -> Option<Keyword> {
-    let is_at = |n: usize, keyword: Keyword| matches!(&parser.peek_nth_token_ref(n).token, Token::Word(w) if w.keyword == keyword);
+    let token = |n: usize| &parser.token_at(parser.index() + n).token;
+    let is_at = |n: usize, keyword: Keyword| matches!(token(n), Token::Word(w) if w.keyword == keyword);
     let mut depth = 0_usize;
     for n in 1.. {
-        match &parser.peek_nth_token_ref(n).token {
+        match token(n) {
             Token::LParen | Token::LBracket => depth += 1,
             Token::RParen | Token::RBracket if depth == 1 => return None,
             Token::RParen | Token::RBracket => depth -= 1,
@@ -604,7 +616,7 @@ fn infix(parser: &mut Parser, left: &Expr, precedence: u8) -> Option<Parsed> {
 /// `left op ANY (…)` and its relatives where `sqlparser` does not take them: with operators of symbols without a word of its
 /// own, with `OPERATOR(schema.op)`, and before a query that begins with a parenthesis.
 fn quantified(parser: &mut Parser, left: &Expr) -> Option<Parsed> {
-    let token = |n: usize| &parser.peek_nth_token_ref(n).token;
+    let token = |n: usize| &parser.token_at(parser.index() + n).token;
     let custom = BinaryOperator::PGCustomBinaryOperator;
     let (compare_op, behind) = match token(0) {
         Token::Eq => (BinaryOperator::Eq, 1),

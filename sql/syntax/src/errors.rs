@@ -1,6 +1,7 @@
 //! Syntax errors in PostgreSQL's words: the token at fault, or the end of the input.
 
 use super::lexer::{end_of, offset_of};
+use sql_types::stack::too_deep;
 use sql_types::{SqlError, SqlState};
 use sqlparser::parser::ParserError;
 use sqlparser::tokenizer::TokenWithSpan;
@@ -39,12 +40,6 @@ pub(super) fn from_parser(
             syntax(text, if at_end { None } else { tokens.get(current) }, end)
         }
     }
-}
-
-/// 54001, as PostgreSQL words it.
-pub fn too_deep() -> SqlError {
-    SqlError::new(SqlState::STATEMENT_TOO_COMPLEX, "stack depth limit exceeded")
-        .with_hint("Split the statement, or nest it less deeply.")
 }
 
 /// The byte offset in a message that ends in `at Line: 1, Column: n`.

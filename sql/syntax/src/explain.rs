@@ -28,7 +28,10 @@ pub(super) fn explain(c: &mut Cursor<'_>) -> Result<Explain> {
     let (options, follow) = written.checked()?;
     let profiles = options.functions || options.trace;
     let start = c.at;
-    let inner = statement(c.text, c.tokens[start..].to_vec(), c.end)?;
+    let inner = match c.word() {
+        Some("create" | "declare") => statement(c.text, c.tokens[start..].to_vec(), c.end)?,
+        _ => crate::innermost(c.text, &c.tokens[start..], c.end)?,
+    };
     let explainable = match &inner.body {
         Body::Bindable(tree) => profiles || !matches!(**tree, sqlparser::ast::Statement::Call(_)),
         Body::OwnDdl(definition) => {

@@ -2,6 +2,7 @@
 //!
 //! - `lexer`: PostgreSQL's lexical rules; names arrive folded, spans are byte offsets.
 //! - `split`: cuts a query string into statements and sends each to its parser. `cancel` stops them.
+//! - `height`: refuses tokens whose tree would not fit the stack.
 //! - `rewrite`: clauses that `sqlparser` does not read, in a form that it does; `only`: ONLY; `locking`: FOR UPDATE and
 //!   its relatives among them.
 //! - `xml`: the same for the functions of SQL/XML; `traversal`: for SEARCH and CYCLE. `json`: the forms of SQL/JSON.
@@ -34,6 +35,7 @@ pub mod escapes;
 mod explain;
 pub mod fingerprint;
 mod form;
+mod height;
 mod identity;
 pub mod json;
 pub mod keys;
@@ -56,18 +58,17 @@ pub mod verbatim;
 pub mod words;
 pub mod xml;
 
-pub use cancel::parse_cancellable;
+pub use cancel::{cancellable, parse_cancellable};
 pub use conflict::{ConflictElement, conflict_element};
 pub use cursor::Cursor;
 pub use ddl::DdlStatement;
 pub use element::subscripts_of;
-pub use errors::too_deep;
 pub use identity::sequence_name;
 pub use locking::{LockName, read as read_locking};
 pub use plpgsql::program::Fragment;
 pub use plpgsql::{only_value, parse_function};
-pub use split::{data_type, expression, parse, with_deep_stack, with_expression};
-use split::{statement, with_parser};
+pub use split::{data_type, expression, parse, with_expression};
+use split::{innermost, statement, with_parser};
 use std::sync::Arc;
 
 /// One statement of a query string.
@@ -80,8 +81,6 @@ pub struct Statement {
     pub range: std::ops::Range<usize>,
     /// The timestamp of AS OF SYSTEM TIME, as an expression. `None`: now.
     pub as_of: Option<String>,
-    /// Deepest nesting of parentheses and the like: how much stack its trees need.
-    pub nesting: usize,
 }
 
 impl Statement {

@@ -3,7 +3,7 @@
 use super::cursor::Cursor;
 use super::{
     AlterSystem, Body, Discard, FetchDirection, Isolation, LockTable, SessionStatement, SetScope, Statement,
-    TransactionModes, VacuumTarget, statement, with_parser,
+    TransactionModes, VacuumTarget, with_parser,
 };
 use lock_modes::TableMode;
 use sql_types::types::format::OutputFormat;
@@ -375,7 +375,7 @@ pub(super) fn setting_or_all(c: &mut Cursor<'_>) -> Result<Option<String>> {
 /// The statement in the rest of the tokens.
 fn rest(c: &mut Cursor<'_>, allowed: fn(&Body) -> bool) -> Result<Box<Statement>> {
     let start = c.at;
-    let inner = statement(c.text, c.tokens[start..].to_vec(), c.end)?;
+    let inner = crate::innermost(c.text, &c.tokens[start..], c.end)?;
     if !allowed(&inner.body) {
         return Err(c.error());
     }

@@ -4,6 +4,7 @@
 //! - `registry`: the built-in types, functions, operators and casts, as rows of PostgreSQL's own catalogs.
 //! - `version`: the PostgreSQL versions that a session can have.
 //! - `memory`: the size of values, and the memory limit of the process. `interrupt`: how long work notices that it must stop.
+//! - `stack`: the check that ends a deep recursion.
 //! - `error` with `sqlstate`; `oid`; `quote`: names and literals as SQL writes them; `regex`: PostgreSQL's regular expressions.
 
 pub mod error;
@@ -14,6 +15,7 @@ pub mod quote;
 pub mod regex;
 pub mod registry;
 pub mod sqlstate;
+pub mod stack;
 pub mod types;
 pub mod version;
 

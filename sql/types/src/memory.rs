@@ -61,7 +61,8 @@ pub fn reserve_nested_output(value: &Datum) -> Result<Reservation> {
 }
 
 /// Fails with 53200 if a row of these fields would not fit with a copy of each row inside it. Fields share their memory, so
-/// `ROW(x, x)` could otherwise double at no cost what printing, comparing or storing the value has to visit.
+/// `ROW(x, x)` could otherwise double at no cost what printing, comparing or storing the value has to visit. Fails with 54001 if rows
+/// nest too deeply in it.
 #[inline]
 pub fn check_row(fields: &[Datum]) -> Result<()> {
     if fields.iter().any(has_rows) { check_nested_row(fields) } else { Ok(()) }
@@ -75,15 +76,22 @@ fn has_rows(value: &Datum) -> bool {
 }
 
 fn check_nested_row(fields: &[Datum]) -> Result<()> {
-    let (mut open, mut bytes) = (Vec::from_iter(fields), 0);
-    while let Some(value) = open.pop() {
+    /// Printing, comparing or storing a value takes at most this many bytes of stack for each level.
+    const LEVEL_STACK: usize = 8 << 10;
+    let mut open = Vec::from_iter(fields.iter().map(|field| (field, 1)));
+    let (mut bytes, mut levels) = (0, 0);
+    while let Some((value, level)) = open.pop() {
         interrupt::check(1)?;
+        levels = levels.max(level);
         match value {
-            Datum::Record(row) => open.extend(row.iter().map(|(_, field)| field)),
-            Datum::Array(array) if has_rows(value) => open.extend(&array.items),
+            Datum::Record(row) => open.extend(row.iter().map(|(_, field)| (field, level + 1))),
+            Datum::Array(array) if has_rows(value) => {
+                open.extend(array.items.iter().map(|it| (it, level + 1)))
+            }
             other => bytes += bytes_of(other),
         }
     }
+    crate::stack::check_room(levels * LEVEL_STACK)?;
     reserve(bytes).map(drop)
 }
 

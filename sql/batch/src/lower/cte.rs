@@ -6,15 +6,13 @@ use crate::ir::{CteBody, ExprKind, FromIndex, FromKind, Properties, Query, Rewri
 use crate::leaf::{LeafInput, PlanColumn};
 use crate::plan::key_subquery;
 use crate::shared::{Label, SharedPlan};
-use crate::{Result, SqlError, SqlState};
-use datafusion::logical_expr::LogicalPlan;
+use crate::{Result, SqlError};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// NOT MATERIALIZED queries that read each other multiply their copies. Beyond this factor they are shared all the same.
 const MAX_CTE_COPIES: usize = 16;
-/// The greatest `Label::depth`. Planning a shared query takes as much stack as `MIN_CTE_DEPTH` operators do.
-const MAX_CTE_DEPTH: u32 = 800 * MIN_CTE_DEPTH;
+/// Planning a shared query takes as much stack as this many operators do.
 const MIN_CTE_DEPTH: u32 = 12;
 
 impl Lowerer {
@@ -85,10 +83,7 @@ impl Lowerer {
 
     /// Inside a recursive term, what reads other CTEs is recomputed in every round.
     fn shared(&self, name: &str, lowered: Lowered, body: &Query, properties: Properties) -> Result<Cte> {
-        let depth = self.read_depth.load(Relaxed) + height(&lowered.plan).max(MIN_CTE_DEPTH);
-        if depth > MAX_CTE_DEPTH {
-            return Err(SqlError::new(SqlState::STATEMENT_TOO_COMPLEX, "stack depth limit exceeded"));
-        }
+        let depth = self.checked_depth(super::height(&lowered.plan).max(MIN_CTE_DEPTH))?;
         let label = Some(Label { name: name.to_owned(), depth });
         let reads_ctes = reads_outer_cte(body);
         let around = self.frames.iter().flatten().filter_map(|cte| match cte {
@@ -143,10 +138,6 @@ impl Lowerer {
     fn renamed(&self, columns: &[PlanColumn]) -> Vec<PlanColumn> {
         columns.iter().map(|c| PlanColumn { name: self.name("c"), ty: c.ty }).collect()
     }
-}
-
-fn height(plan: &LogicalPlan) -> u32 {
-    1 + plan.inputs().into_iter().map(height).max().unwrap_or(0)
 }
 
 /// Whether a CTE is read in a place that runs once for each run of `query`.

@@ -21,6 +21,7 @@ use std::sync::Arc;
 impl Lowerer {
     /// An expression over the columns of `scope`.
     pub(super) fn expr(&self, e: &Expr, scope: &Scope) -> Result<DfExpr> {
+        sql_types::stack::check()?;
         if let Some(over_paths) = scope.over_paths(e)? {
             return self.expr(&over_paths, scope);
         }

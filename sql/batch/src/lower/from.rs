@@ -239,6 +239,7 @@ impl Lowerer {
         query: &Query,
         cx: &mut FromCx,
     ) -> Result<Rel> {
+        sql_types::stack::check()?;
         if let Some(before) = &left
             && cx.pins.is_empty()
             && is_lateral(item, query)?

@@ -18,7 +18,7 @@ const BASE_NODES: usize = 200_000;
 /// It may have this many more for each byte of its longest text, so that a long list of values is never refused.
 const NODES_PER_BYTE: usize = 2;
 /// A check takes the lock of the session table, which short statements should not need.
-const EXPRESSIONS_PER_CANCEL_CHECK: usize = 256;
+const EXPRESSIONS_PER_CANCEL_CHECK: usize = 64;
 
 /// The binders of one statement share it. They run one at a time, but not all on the same thread.
 #[derive(Clone)]
@@ -47,7 +47,7 @@ impl Budget {
         self.0.is_cancellable.store(true, Relaxed);
     }
 
-    /// Counts an expression that is about to be bound. Fails with 57014 soon after a cancel, if that is allowed.
+    /// Counts an expression or an item of FROM that is about to be bound. Fails with 57014 soon after a cancel, if that is allowed.
     pub(super) fn check_cancel(&self, session: &SessionInfo) -> Result<()> {
         let count = self.0.expressions.load(Relaxed) + 1;
         self.0.expressions.store(count, Relaxed);

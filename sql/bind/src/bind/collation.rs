@@ -5,10 +5,9 @@ use super::names::Names;
 use super::{BindContext, Binder};
 use crate::catalog::CatalogSnapshot;
 use crate::ir::{Expr, ExprKind, Offset};
-use crate::syntax::lexer::end_of;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
-use sqlparser::ast::{self, ObjectName, Spanned};
+use sqlparser::ast::{self, ObjectName};
 
 /// Where the collation of a value comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -186,8 +185,11 @@ impl Binder<'_> {
     pub(super) fn collate(&mut self, inner: &ast::Expr, collation: &ObjectName) -> Result<Expr> {
         let arg = self.expr(inner)?;
         let arg = self.unknown_to_text(arg);
-        let behind = end_of(inner.span());
-        let word = |end: usize| self.text.get(end..)?.to_ascii_lowercase().find("collate").map(|i| end + i);
+        let behind = super::span::end_of_expr(inner);
+        let word = |end: usize| {
+            let mut words = self.text.as_bytes().get(end..)?.windows("collate".len());
+            words.position(|word| word.eq_ignore_ascii_case(b"collate")).map(|i| end + i)
+        };
         let at = behind.and_then(word).or(arg.at);
         let ty = self.collated(arg.ty, collation).map_err(|e| place(e, at))?;
         Ok(Expr::new(ExprKind::Collate { arg: Box::new(arg) }, ty).with_at(at))

@@ -6,9 +6,10 @@ use super::locale::Compared;
 use super::membership::join;
 use super::row::{check_row_lengths, constructor_fields, null_value_test, row_compare_op, row_fields};
 use super::scope::Clause;
+use super::span::{end_of_expr, start_of_expr};
 use crate::ir::{BoolTest, CastKind, Expr, ExprKind, Offset, rewrite};
 use crate::registry::{CastContext, Registry};
-use crate::syntax::lexer::{end_of, offset_of};
+use crate::syntax::lexer::offset_of;
 use crate::syntax::rewrite::mark_of;
 use crate::syntax::xml::DOCUMENT;
 use crate::types::TypeRef;
@@ -31,6 +32,7 @@ impl Binder<'_> {
     }
 
     pub(super) fn expr(&mut self, tree: &ast::Expr) -> Result<Expr> {
+        sql_types::stack::check()?;
         sql_types::memory::check()?;
         self.budget.check_cancel(self.session)?;
         match tree {
@@ -135,8 +137,7 @@ impl Binder<'_> {
         }
         let bound = self.expr(inner)?;
         let (from, base, start) = (bound.ty.oid, self.base_type(target).oid, bound.at);
-        let written =
-            || end_of(inner.span()).and_then(|end| self.text.get(end..)?.find("::").map(|i| end + i));
+        let written = || end_of_expr(inner).and_then(|end| self.text.get(end..)?.find("::").map(|i| end + i));
         let at = written().or(start);
         if !self.can_coerce(from, base, CastContext::Explicit) {
             return Err(self.cannot_cast(from, target.oid, at));
@@ -244,7 +245,7 @@ impl Binder<'_> {
 
     /// Where an operator appears: after its left operand.
     pub(super) fn operator_place(&self, left: &ast::Expr, name: &str) -> Offset {
-        let end = end_of(left.span())?;
+        let end = end_of_expr(left)?;
         let rest = self.text.get(end..)?;
         let written = if name == "<>" && !rest.trim_start().starts_with("<>") { "!=" } else { name };
         rest.find(written).map(|i| end + i)
@@ -273,7 +274,7 @@ impl Binder<'_> {
     }
 
     fn unary(&mut self, op: UnaryOperator, inner: &ast::Expr) -> Result<Expr> {
-        let at = offset_of(inner.span()).and_then(|i| self.text.get(..i)?.rfind(&op.to_string()));
+        let at = start_of_expr(inner).and_then(|i| self.text.get(..i)?.rfind(&op.to_string()));
         match op {
             UnaryOperator::Not => {
                 let bound = self.expr(inner)?;
@@ -326,7 +327,7 @@ impl Binder<'_> {
         if matches!(right, ast::Expr::Identifier(name) if mark_of(name) == Some(DOCUMENT)) {
             return self.is_document(left, !negated);
         }
-        let (at, trees) = (end_of(left.span()), [left, right]);
+        let (at, trees) = (end_of_expr(left), [left, right]);
         let (left, right) = (self.expr(left)?, self.expr(right)?);
         let Some([lefts, rights]) = constructor_fields(trees, [&left, &right]) else {
             return self.distinct_values(left, right, negated, at);

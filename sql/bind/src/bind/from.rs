@@ -35,6 +35,8 @@ impl Binder<'_> {
     }
 
     fn factor(&mut self, factor: &TableFactor) -> Result<FromItem> {
+        self.budget.check_cancel(self.session)?;
+        sql_types::stack::check()?;
         match factor {
             TableFactor::Table { args: Some(args), name, alias, with_ordinality, .. } => {
                 self.function_range(name, &args.args, alias.as_ref(), *with_ordinality)

@@ -52,7 +52,7 @@ impl Bodies {
     /// The state for a default argument. Fails with 54001 where defaults call each other too deeply.
     pub(super) fn for_default(&self) -> Result<Bodies> {
         if self.defaults == MAX_DEFAULTS {
-            return Err(syntax::too_deep());
+            return Err(sql_types::stack::too_deep());
         }
         Ok(Bodies { defaults: self.defaults + 1, ..Bodies::default() })
     }
@@ -182,7 +182,7 @@ impl Binder<'_> {
             ["timezone", "datestyle", "intervalstyle"].iter().any(|known| name.eq_ignore_ascii_case(known))
         });
         inner.guarded.clone_from(&self.guarded);
-        let bound = syntax::with_deep_stack(statement.nesting, || inner.statement(tree));
+        let bound = inner.statement(tree);
         self.bodies.left = inner.bodies.left.saturating_sub(1);
         let fails_when_run = function.has_own_session()
             || (function.language == FunctionLanguage::PlPgSql && !self.is_in_stored_expression());

@@ -13,17 +13,12 @@ use super::coerce::place;
 use crate::ir::{Expr, ExprKind, Offset};
 use crate::syntax::json::{self as written, Form};
 use crate::syntax::lexer::{end_of, offset_of};
-use crate::syntax::too_deep;
 use crate::types::sql_json::{Format, Operation};
 use crate::types::typmod::is_pseudo;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::helpers::attached_token::AttachedToken;
 use sqlparser::ast::{self, Function, FunctionArg, FunctionArgExpr, FunctionArguments};
-
-/// Levels of a form with its operands. One pair of parentheses makes up to six, so the parser's limit does not keep its
-/// evaluation within the stack.
-const MAX_LEVELS: usize = 1000;
 
 /// The operation and the operands of a form; `None` for any other expression.
 pub fn json_operation(call: &Expr) -> Option<(Operation, &[Expr])> {
@@ -178,10 +173,7 @@ impl Binder<'_> {
                 self.json_query(context, path, &passing, extraction, at)
             }
         };
-        match bound? {
-            form if form.size().0 > MAX_LEVELS => Err(too_deep()),
-            form => Ok(Some(form)),
-        }
+        bound.map(Some)
     }
 
     /// Whether a call without clauses means a user-defined function, or a field of a row. A stored definition has recorded its

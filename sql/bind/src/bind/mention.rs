@@ -130,10 +130,8 @@ fn traced(
     };
     let found = match kind {
         TextKind::Query(..) => syntax::parse(text).and_then(|statements| match statements.first() {
-            Some(syntax::Statement { body: Body::Bindable(tree), nesting, .. }) => {
-                syntax::with_deep_stack(*nesting, || {
-                    trace(&|binder| binder.own_definition(tree).map(Definition::into_outline))
-                })
+            Some(syntax::Statement { body: Body::Bindable(tree), .. }) => {
+                trace(&|binder| binder.own_definition(tree).map(Definition::into_outline))
             }
             _ => Ok(Mentions::default()),
         }),

@@ -42,6 +42,7 @@ impl Binder<'_> {
 
     /// A query into the level at the top of the stack.
     fn query_here(&mut self, tree: &ast::Query) -> Result<()> {
+        sql_types::stack::check()?;
         if let Some(with) = &tree.with {
             self.with(with)?;
         }
@@ -352,6 +353,7 @@ impl Binder<'_> {
         quantifier: SetQuantifier,
         right: &SetExpr,
     ) -> Result<()> {
+        sql_types::stack::check()?;
         let kind = match op {
             SetOperator::Union => SetOpKind::Union,
             SetOperator::Intersect => SetOpKind::Intersect,

@@ -51,7 +51,7 @@ impl Binder<'_> {
     }
 
     pub(super) fn special(&mut self, tree: &ast::Expr) -> Result<Expr> {
-        let at = offset_of(tree.span());
+        let at = super::span::start_of_expr(tree);
         match tree {
             ast::Expr::Extract { field, expr, .. } => {
                 let value = self.expr(expr)?;

@@ -74,25 +74,23 @@ pub(super) fn bind_noted(
     let Body::Bindable(tree) = &statement.body else { return Err(SqlError::internal("not a query")) };
     let (catalog, search_path, session) = (cx.catalog, cx.search_path, cx.session);
     let params = &mut *cx.params;
-    syntax::with_deep_stack(statement.nesting, || {
-        let mut binder = Binder::new(catalog, search_path, session, params, &statement.text);
-        binder.names = Naming::Noted(RefCell::default());
-        binder.is_unread = is_unread;
-        let definition = binder.definition(tree, rule)?;
-        let Naming::Noted(noted) = binder.names else { return Err(SqlError::internal("names not noted")) };
-        let mut stored = noted.into_inner();
-        stored.text = statement.text[statement.range.clone()].to_owned();
-        stored.rule_part = rule.map(|(part, _)| part);
-        stored.functions.iter_mut().for_each(|(at, _)| *at -= statement.range.start);
-        let read = columns_used(catalog, &definition.clone().into_outline(), &mut stored.row_types);
-        for relation in &mut stored.relations {
-            let own = read.iter().filter(|used| used.table == relation.oid);
-            relation.used = own.map(|used| used.column).collect();
-            relation.used.sort_unstable();
-            relation.used.dedup();
-        }
-        Ok((definition, stored))
-    })
+    let mut binder = Binder::new(catalog, search_path, session, params, &statement.text);
+    binder.names = Naming::Noted(RefCell::default());
+    binder.is_unread = is_unread;
+    let definition = binder.definition(tree, rule)?;
+    let Naming::Noted(noted) = binder.names else { return Err(SqlError::internal("names not noted")) };
+    let mut stored = noted.into_inner();
+    stored.text = statement.text[statement.range.clone()].to_owned();
+    stored.rule_part = rule.map(|(part, _)| part);
+    stored.functions.iter_mut().for_each(|(at, _)| *at -= statement.range.start);
+    let read = columns_used(catalog, &definition.clone().into_outline(), &mut stored.row_types);
+    for relation in &mut stored.relations {
+        let own = read.iter().filter(|used| used.table == relation.oid);
+        relation.used = own.map(|used| used.column).collect();
+        relation.used.sort_unstable();
+        relation.used.dedup();
+    }
+    Ok((definition, stored))
 }
 
 /// Rebinds a stored query.
@@ -127,7 +125,7 @@ impl<'a> Binder<'a> {
 
     pub(super) fn stored_definition(&mut self, stored: &StoredQuery) -> Result<Definition> {
         let statements = syntax::parse(&stored.text)?;
-        let Some(Statement { body: Body::Bindable(tree), nesting, .. }) = statements.first() else {
+        let Some(Statement { body: Body::Bindable(tree), .. }) = statements.first() else {
             return Err(SqlError::internal("a stored text is no query"));
         };
         let mut inner =
@@ -138,7 +136,7 @@ impl<'a> Binder<'a> {
         inner.as_written = self.as_written;
         inner.is_unread = self.is_unread;
         inner.guarded.clone_from(&self.guarded);
-        syntax::with_deep_stack(*nesting, || inner.own_definition(tree))
+        inner.own_definition(tree)
     }
 
     /// The statement of the stored text that is being bound.

@@ -13,9 +13,10 @@ use crate::ir::{
 };
 use crate::registry::CastContext;
 use crate::syntax::lexer::offset_of;
-use crate::syntax::{subscripts_of, too_deep};
+use crate::syntax::subscripts_of;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
+use sql_types::stack::too_deep;
 use sqlparser::ast::{self, AccessExpr, ObjectName};
 
 /// Nodes of the expression that a column's earlier assignments have made. A part inside an element reads that expression again,

@@ -17,6 +17,7 @@ use sqlparser::ast::{
 
 impl Binder<'_> {
     pub(super) fn type_name(&self, name: &DataType) -> Result<TypeRef> {
+        sql_types::stack::check()?;
         let plain = |oid| Ok(self.ty(oid));
         if let Some(oid) = plain_name(name).and_then(|name| self.user_type(name, true)) {
             return plain(oid);

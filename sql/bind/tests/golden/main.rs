@@ -34,11 +34,15 @@ fn deep_and_long_statements_bind() {
     let nested = format!("SELECT {}1{}", "(1 + ".repeat(200), ")".repeat(200));
     let sum = format!("SELECT 1{}", " + 1".repeat(4000));
     let either = format!("SELECT true{}", " OR true".repeat(4000));
-    for text in [nested, sum, either] {
-        assert!(result(&text).starts_with("target"), "{}", &text[..40]);
-    }
-    let rejected = result(&format!("SELECT 1{}", " + 1".repeat(6000)));
-    assert!(rejected.starts_with("54001"), "{rejected}");
+    let bind = move || {
+        for text in [nested, sum, either] {
+            assert!(result(&text).starts_with("target"), "{}", &text[..40]);
+        }
+        let rejected = result(&format!("SELECT 1{}", " + 1".repeat(100_000)));
+        assert!(rejected.starts_with("54001"), "{rejected}");
+    };
+    let thread = std::thread::Builder::new().stack_size(sql_types::stack::THREAD_STACK);
+    thread.spawn(bind).unwrap().join().unwrap();
 }
 
 /// A file holds blocks apart by empty lines: lines with `> ` are the statement, the rest is what

@@ -17,6 +17,8 @@ pub type Change<'f> = &'f mut dyn FnMut(&mut Expr, u16) -> Result<()>;
 
 /// Changes an expression bottom-up, the queries of its subqueries included.
 pub fn expr(e: &mut Expr, depth: u16, change: Change<'_>) -> Result<()> {
+    sql_types::stack::check()?;
+    sql_types::memory::check()?;
     if let ExprKind::Subquery(subquery) = &mut e.kind {
         query(&mut subquery.query, depth + 1, change)?;
     }
@@ -26,6 +28,7 @@ pub fn expr(e: &mut Expr, depth: u16, change: Change<'_>) -> Result<()> {
 
 /// Changes every expression of a query; `depth` is that of the query's own expressions.
 pub fn query(q: &mut Query, depth: u16, change: Change<'_>) -> Result<()> {
+    sql_types::stack::check()?;
     for cte in &mut q.ctes {
         match &mut cte.body {
             CteBody::Query(body) => query(body, depth + 1, change)?,
@@ -171,6 +174,7 @@ pub fn renew_subqueries(copy: &mut Query) -> Result<()> {
 }
 
 fn from_item(item: &mut FromItem, depth: u16, change: Change<'_>) -> Result<()> {
+    sql_types::stack::check()?;
     if let FromItem::Join { left, right, on, .. } = item {
         from_item(left, depth, change)?;
         from_item(right, depth, change)?;

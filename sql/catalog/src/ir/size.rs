@@ -5,6 +5,9 @@ use super::{Expr, ExprKind, Query};
 /// An optional rewrite, such as inlining or a pull-up, is left out if its copies would add more nodes than this.
 pub const MAX_COPIED_NODES: usize = 2000;
 
+/// A deeper value stays where it is. Each substitution adds its levels to those around the reference, without any recursion.
+const MAX_SUBSTITUTED_LEVELS: usize = 4000;
+
 /// A query without its columns and expressions takes about as much memory as this many expression nodes.
 const QUERY_NODES: usize = 8;
 
@@ -33,6 +36,11 @@ impl Query {
 
 /// Whether values may replace their references, given the number of references to each.
 pub fn can_substitute<'e>(values: impl IntoIterator<Item = (&'e Expr, usize)>) -> bool {
-    let repeated = values.into_iter().filter(|(_, uses)| *uses > 1);
-    repeated.map(|(value, uses)| (uses - 1) * (value.nodes() - 1)).sum::<usize>() <= MAX_COPIED_NODES
+    let mut copied = 0;
+    values.into_iter().filter(|(_, uses)| *uses > 0).all(|(value, uses)| {
+        if uses > 1 {
+            copied += (uses - 1) * (value.nodes() - 1);
+        }
+        copied <= MAX_COPIED_NODES && value.size().0 <= MAX_SUBSTITUTED_LEVELS
+    })
 }

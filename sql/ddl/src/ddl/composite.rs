@@ -52,11 +52,7 @@ pub(super) fn reject_member(catalog: &CatalogSnapshot, name: &str, ty: TypeRef, 
         let message = format!("column \"{name}\" has pseudo-type {}", format_type(ty.oid, -1));
         return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message));
     }
-    if holds(catalog, ty.oid, of) {
-        let name = catalog.relation_of(of).map_or("", |relation| relation.name());
-        let message = format!("composite type {name} cannot be made a member of itself");
-        return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message));
-    }
+    reject_cycle(catalog, ty.oid, of)?;
     if has_key(catalog.base_type(ty).oid, catalog) {
         return Ok(());
     }
@@ -66,6 +62,16 @@ pub(super) fn reject_member(catalog: &CatalogSnapshot, name: &str, ty: TypeRef, 
         ))),
         _ => Ok(()),
     }
+}
+
+/// Reports 42P16 for a column whose type holds values of the row type that it would be part of.
+pub(super) fn reject_cycle(catalog: &CatalogSnapshot, ty: Oid, of: Oid) -> Result<()> {
+    if holds(catalog, ty, of) {
+        let name = catalog.relation_of(of).map_or("", |relation| relation.name());
+        let message = format!("composite type {name} cannot be made a member of itself");
+        return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message));
+    }
+    Ok(())
 }
 
 /// Reports 0A000 for a relation whose rows are in the keys of an index, with the column that goes.
@@ -97,14 +103,18 @@ fn sorted_by(catalog: &CatalogSnapshot, ty: Oid) -> Option<&str> {
 
 /// Whether values of a type are, or have inside, values of another one.
 pub(super) fn holds(catalog: &CatalogSnapshot, ty: Oid, wanted: Oid) -> bool {
-    if ty < Oid::FIRST_USER || ty == wanted {
-        return ty == wanted;
+    let (mut unvisited, mut seen) = (vec![ty], std::collections::BTreeSet::new());
+    while let Some(ty) = unvisited.pop() {
+        if ty == wanted {
+            return true;
+        }
+        if ty >= Oid::FIRST_USER && seen.insert(ty) {
+            let columns = catalog.row_columns(ty).unwrap_or_default();
+            unvisited.extend(columns.iter().filter(|column| !column.dropped).map(|column| column.ty.oid));
+            unvisited.extend(catalog.user_array_element(ty).or_else(|| Some(catalog.domain(ty)?.base.oid)));
+        }
     }
-    if let Some(inner) = catalog.user_array_element(ty).or_else(|| Some(catalog.domain(ty)?.base.oid)) {
-        return holds(catalog, inner, wanted);
-    }
-    let columns = catalog.row_columns(ty).unwrap_or_default();
-    columns.iter().any(|column| !column.dropped && holds(catalog, column.ty.oid, wanted))
+    false
 }
 
 /// ALTER TYPE of a composite type. Stored values stay as they are: see `table::current`. `only`: without CASCADE.

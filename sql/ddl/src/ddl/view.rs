@@ -2,11 +2,12 @@
 
 use super::binding::{require_usage, with_binder};
 use super::names::fold;
-use super::{change, respell, stored, temporary};
+use super::{change, composite, respell, stored, temporary};
 use crate::access::ExecContext;
 use crate::bind::{Layer, Names, bind_stored, bind_unread};
 use crate::catalog::{Column, Descriptor, StoredQuery, ViewDescriptor};
 use crate::ir::Query;
+use crate::oid::derived::row_type;
 use crate::pgcatalog::bound_view;
 use crate::syntax::Statement;
 use crate::syntax::ddl::CreateView;
@@ -42,6 +43,9 @@ pub(super) async fn create(create: &CreateView, cx: &mut ExecContext<'_>) -> Res
             }
         }
         reject_other_columns(cx, &expected, &columns)?;
+        for added in &columns[expected.len()..] {
+            composite::reject_cycle(cx.txn.catalog().snapshot(), added.ty.oid, row_type(old.oid))?;
+        }
         for (column, old) in columns.iter_mut().zip(&old.columns) {
             (column.acl, column.comment) = (old.acl.clone(), old.comment.clone());
             column.default.clone_from(&old.default);

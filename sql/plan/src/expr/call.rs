@@ -179,10 +179,3 @@ impl Caller for CallContext<'_> {
         users.call(Oid::RUN_QUERY, &[Oid::TEXT], &[Datum::text(text)])?.collect()
     }
 }
-
-/// Where the caller is on its thread's stack.
-#[inline(never)]
-pub(crate) fn stack_address() -> usize {
-    let here = 0_u8;
-    std::ptr::from_ref(std::hint::black_box(&here)).addr()
-}

@@ -44,6 +44,7 @@ struct Compiler<'a> {
 impl Compiler<'_> {
     /// A flat match over the expression kinds: every kind appears once.
     fn expr(&self, expr: &Expr) -> Result<Node> {
+        sql_types::stack::check()?;
         Ok(match &expr.kind {
             ExprKind::Const(value) => Node::Const(value.clone()),
             ExprKind::Column(column) => {

@@ -1,42 +1,12 @@
 //! Values of domains: the constraints that they have to meet, compiled once per catalog snapshot.
 
-use super::call::stack_address;
 use super::{Compiled, EvalContext, StoredCalls, compile};
 use crate::bind::{PredicateKind, bind_stored_predicate};
 use crate::catalog::{CatalogSnapshot, domain_row, schema_name};
 use crate::ir::Expr;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
-use std::cell::Cell;
 use std::sync::Arc;
-
-/// Bytes of stack that checks inside each other may take: a function in one may make a value of the same domain.
-const MAX_STACK: usize = 2 << 20;
-
-thread_local! {
-    /// The address of the stack at the outermost check that this thread is in.
-    static OUTERMOST: Cell<Option<usize>> = const { Cell::new(None) };
-}
-
-/// Lives as long as a check runs; has what `OUTERMOST` was before.
-struct Inside(Option<usize>);
-
-impl Inside {
-    fn enter() -> Result<Inside> {
-        let (here, outermost) = (stack_address(), OUTERMOST.get());
-        if outermost.is_some_and(|outermost| outermost.abs_diff(here) > MAX_STACK) {
-            return Err(SqlError::new(SqlState::STATEMENT_TOO_COMPLEX, "stack depth limit exceeded"));
-        }
-        OUTERMOST.set(outermost.or(Some(here)));
-        Ok(Inside(outermost))
-    }
-}
-
-impl Drop for Inside {
-    fn drop(&mut self) {
-        OUTERMOST.set(self.0);
-    }
-}
 
 /// A CHECK of a domain, over the value alone.
 #[derive(Debug)]
@@ -45,7 +15,8 @@ pub struct DomainCheck(Compiled, StoredCalls);
 impl DomainCheck {
     /// Whether a value passes: the constraint is true or null.
     pub fn holds(&self, eval: &EvalContext<'_>, value: &Datum) -> Result<bool> {
-        let _inside = Inside::enter()?;
+        // A function in a check may make a value of the same domain.
+        sql_types::stack::check_call()?;
         self.1.require(eval)?;
         let check = || self.0.eval(eval, std::slice::from_ref(value));
         let verdict = eval.call.around.map_or_else(check, |calls| calls.without_session(check))?;

@@ -38,6 +38,7 @@ pub fn check_constants(mut expr: Expr, call: CallContext<'_>) -> Result<()> {
 
 /// Folds all but the branches that a constant rules out. `operand` is that of the simple CASE around it, if that is constant.
 fn fold(e: &mut Expr, operand: Option<&Datum>, eval: &EvalContext<'_>) -> Result<()> {
+    sql_types::stack::check()?;
     let decided = match &mut e.kind {
         ExprKind::CaseOperand => operand.cloned(),
         ExprKind::And(items) => {

@@ -67,6 +67,7 @@ impl JoinTree {
         let edges: Vec<Edge> = conjuncts.iter().enumerate().filter_map(|(at, e)| edge(at, e)).collect();
         let mut used = vec![];
         while let Some((rows, a, b)) = smallest_join(&subtrees, &edges, sizes) {
+            sql_types::interrupt::check(subtrees.len() * subtrees.len() + conjuncts.len())?;
             let (right, left) = (subtrees.remove(b), subtrees.remove(a));
             let (build, probe) =
                 if is_build_side(&left, &right, conjuncts) { (left, right) } else { (right, left) };

@@ -114,6 +114,7 @@ impl PartOrder<'_> {
     }
 
     fn add_cte(&mut self, index: u32) -> Result<()> {
+        sql_types::stack::check()?;
         if !self.visited.insert(index) {
             return Ok(());
         }

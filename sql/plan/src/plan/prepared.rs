@@ -22,9 +22,8 @@ use std::sync::Arc;
 pub fn inlined(cx: &PlanContext, statement: &Statement) -> Result<Option<Statement>> {
     let Body::Explain(explain) = &statement.body else { return created_from(cx, statement) };
     let around = |inner: Statement| {
-        let nesting = inner.nesting.max(statement.nesting);
         let explain = Explain { statement: inner, ..Explain::clone(explain) };
-        Statement { body: Body::Explain(Box::new(explain)), nesting, ..statement.clone() }
+        Statement { body: Body::Explain(Box::new(explain)), ..statement.clone() }
     };
     let Body::Session(session) = &explain.statement.body else {
         return Ok(created_from(cx, &explain.statement)?.map(around));

@@ -85,6 +85,7 @@ impl Pruning {
         eval: &EvalContext<'_>,
         runs: &mut Vec<Vec<Oid>>,
     ) -> Result<()> {
+        sql_types::stack::check()?;
         let Some(descending) = level.sorts(order, &self.predicate, eval.call.catalog) else {
             let mut all = vec![];
             self.add_leaves(level, test, eval, &mut all)?;

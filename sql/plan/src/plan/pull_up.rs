@@ -79,6 +79,7 @@ pub fn pull_up(query: &mut Query, catalog: &CatalogSnapshot, session: &SessionIn
 }
 
 fn flatten(query: &mut Query, catalog: &CatalogSnapshot, cancel: &CancelCheck<'_>) -> Result<()> {
+    sql_types::stack::check()?;
     cancel.step()?;
     for cte in &mut query.ctes {
         if let CteBody::Query(body) = &mut cte.body {
@@ -90,7 +91,9 @@ fn flatten(query: &mut Query, catalog: &CatalogSnapshot, cancel: &CancelCheck<'_
             flatten(inner, catalog, cancel)?;
         }
     }
-    if let Some(set_op) = &mut query.set_op {
+    // The sides stay out of the next walk, which would visit a chain of them once for each link.
+    let mut set_op = query.set_op.take();
+    if let Some(set_op) = &mut set_op {
         flatten(&mut set_op.left, catalog, cancel)?;
         flatten(&mut set_op.right, catalog, cancel)?;
     }
@@ -101,6 +104,7 @@ fn flatten(query: &mut Query, catalog: &CatalogSnapshot, cancel: &CancelCheck<'_
             _ => Ok(()),
         }
     })?;
+    query.set_op = set_op;
     if query.set_op.is_some() || !query.samples.is_empty() {
         return Ok(());
     }

@@ -427,6 +427,7 @@ impl Chooser<'_> {
 
     /// Every access path, the first by the primary key. One that names a few rows by their whole keys is the only one.
     fn choices(&self) -> Result<Vec<Choice>> {
+        sql_types::stack::check()?;
         let comparisons = self.comparisons();
         let key = self.key_parts();
         let (range, consumed) = self.range(&key, &comparisons)?;

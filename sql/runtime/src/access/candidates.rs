@@ -239,6 +239,7 @@ struct Opening<'a> {
 
 impl Opening<'_> {
     async fn formula(&mut self, search: Search) -> Result<Option<Formula>> {
+        sql_types::stack::check()?;
         match search {
             Search::Everything => Ok(None),
             Search::Term(column, term) => Ok(self.follow(Postings::of(self.inverted.rows_of(column, &term)))),

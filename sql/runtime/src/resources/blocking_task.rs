@@ -33,6 +33,7 @@ impl<F: Future> Future for BlockingTask<F> {
         tokio::task::block_in_place(|| {
             let polled = ReadMode::allow_blocking(BLOCKING_READS, || self.0.as_mut().poll(cx));
             sql_types::memory::trim_thread();
+            sql_types::stack::trim();
             polled
         })
     }

@@ -385,10 +385,6 @@ fn state(
         .build()
 }
 
-/// Bytes of stack that a thread running statements needs. An expression is evaluated on it, about 2.5 KiB a level, and
-/// `bind` lets it get 4,000 levels deep. Memory is used as far as a stack was ever full.
-pub const STACK: usize = 16 << 20;
-
 #[cfg(test)]
 mod tests {
     use super::*;

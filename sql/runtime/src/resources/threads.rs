@@ -1,9 +1,9 @@
 //! The two thread pools of queries. The second has a lower priority, and gets the CPU time that other threads leave.
 
 use super::blocking_task::BlockingTask;
-use super::engine::STACK;
 use crate::{Result, SqlError, SqlState};
 use parking_lot::Mutex;
+use sql_types::stack::THREAD_STACK;
 use std::time::Duration;
 use storage::cpu::Background;
 use tokio::runtime::{Builder, Runtime};
@@ -54,7 +54,7 @@ impl ThreadSet {
     /// `cores` threads that compute, and up to `waiting` more in place of those that wait.
     pub(super) fn new(priority: Priority, cores: usize, waiting: usize) -> Result<ThreadSet> {
         let mut builder = Builder::new_multi_thread();
-        builder.worker_threads(cores).max_blocking_threads(waiting + cores).thread_stack_size(STACK);
+        builder.worker_threads(cores).max_blocking_threads(waiting + cores).thread_stack_size(THREAD_STACK);
         match priority {
             Priority::Normal => builder.thread_name("query"),
             Priority::Low => builder.thread_name("analytics").on_thread_start(|| Background::Spare.enter()),

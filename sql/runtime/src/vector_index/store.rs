@@ -9,7 +9,7 @@ use super::rows::Definition;
 use crate::cancel::CancelToken;
 use crate::catalog::CatalogSnapshot;
 use crate::catalog::store::catalog_span;
-use crate::resources::{NodeMemory, STACK};
+use crate::resources::NodeMemory;
 use crate::table::TableCodec;
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use parking_lot::{Mutex, RwLock};
@@ -239,7 +239,10 @@ pub(super) fn definition_of(catalog: &Arc<CatalogSnapshot>, index: Oid) -> Resul
 
 /// Starts a thread that can evaluate expressions.
 pub(super) fn spawn(name: &str, work: impl FnOnce() + Send + 'static) -> Result<JoinHandle<()>> {
-    let thread = std::thread::Builder::new().name(name.to_owned()).stack_size(STACK).spawn(work);
+    let thread = std::thread::Builder::new()
+        .name(name.to_owned())
+        .stack_size(sql_types::stack::THREAD_STACK)
+        .spawn(work);
     thread.map_err(|error| {
         SqlError::new(SqlState::INSUFFICIENT_RESOURCES, format!("could not start a thread: {error}"))
     })

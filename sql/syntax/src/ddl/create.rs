@@ -230,11 +230,11 @@ fn column_names(c: &mut Cursor<'_>) -> Result<Vec<sqlparser::ast::Ident>> {
 
 /// The query from here up to token `end`.
 fn query(c: &Cursor<'_>, end: usize) -> Result<Box<Statement>> {
-    let tokens = c.tokens.get(c.at..end).unwrap_or_default().to_vec();
+    let tokens = c.tokens.get(c.at..end).unwrap_or_default();
     if tokens.is_empty() {
         return Err(c.error());
     }
-    let query = statement(c.text, tokens, c.end)?;
+    let query = crate::innermost(c.text, tokens, c.end)?;
     match &query.body {
         Body::Bindable(tree) if matches!(**tree, sqlparser::ast::Statement::Query(_)) => Ok(Box::new(query)),
         _ => Err(c.error()),

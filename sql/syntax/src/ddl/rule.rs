@@ -4,7 +4,7 @@ use super::{AlterAction, DdlStatement};
 use crate::cursor::Cursor;
 use crate::lexer::offset_of;
 use crate::words::{Fires, TriggerEvent};
-use crate::{Body, SessionStatement, Statement, statement};
+use crate::{Body, SessionStatement, Statement};
 use sql_types::{Result, SqlError};
 use sqlparser::ast::{self, Ident, ObjectName};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
@@ -117,7 +117,7 @@ fn in_parentheses(tokens: &[TokenWithSpan]) -> Option<&[TokenWithSpan]> {
 /// The cursor is at its first token.
 fn action(c: &Cursor<'_>, tokens: &[TokenWithSpan]) -> Result<Statement> {
     let end = c.tokens.get(c.at + tokens.len()).and_then(|next| offset_of(next.span));
-    let action = statement(c.text, tokens.to_vec(), end.unwrap_or(c.end))?;
+    let action = crate::innermost(c.text, tokens, end.unwrap_or(c.end))?;
     match &action.body {
         Body::Bindable(tree) if !matches!(**tree, ast::Statement::Merge(_) | ast::Statement::Call(_)) => {
             Ok(action)

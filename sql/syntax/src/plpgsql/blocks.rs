@@ -68,6 +68,8 @@ impl Compiler<'_> {
         let entry = self.emit(Op::Try { handlers: vec![], state: 0 });
         self.depth += 1;
         self.steps(&["end", "exception"])?;
+        // The end of a block visits the code of all blocks inside it.
+        crate::cancel::step()?;
         match self.c.take(&["exception"]) {
             true => self.handlers(entry)?,
             false => self.without_region(entry),
@@ -229,7 +231,7 @@ impl Compiler<'_> {
             self.c.at += 1;
             return Ok(Declared::Builtin(Oid::RECORD));
         }
-        self.c.part(|p| p.parse_data_type()).map(Declared::Type)
+        self.c.item(|c| c.part(|p| p.parse_data_type())).map(Declared::Type)
     }
 
     /// Whether `name.column%TYPE` means the variable, and not a table that is called as it is.

@@ -23,8 +23,6 @@ pub(super) struct Compiler<'a> {
     pub(super) scopes: Vec<Scope>,
     /// Regions that are open.
     pub(super) depth: usize,
-    /// Lists of statements around this one.
-    pub(super) nesting: usize,
     pub(super) cursors: Vec<BoundCursor>,
     /// A position in the text, and its line.
     counted: (usize, u32),
@@ -54,7 +52,6 @@ impl<'a> Compiler<'a> {
             place: SourceLocation::Function,
             scopes: vec![],
             depth: 0,
-            nesting: 0,
             cursors: vec![],
             counted: (0, 1),
         };

@@ -10,13 +10,9 @@ use super::program::{
 };
 use super::wrong;
 use crate::lexer::offset_of;
-use crate::too_deep;
 use crate::words::Ending;
 use sql_types::{Result, SqlError, SqlState};
 use sqlparser::tokenizer::Token;
-
-/// Maximum nesting depth of statements, which bounds stack use during parsing.
-const MAX_NESTING: usize = 500;
 
 const DIAGNOSTICS: [(&str, Diagnostic); 11] = [
     ("pg_routine_oid", Diagnostic::RoutineOid),
@@ -38,17 +34,13 @@ const RAISE_OPTIONS: [&str; 9] =
 impl Compiler<'_> {
     /// Statements up to one of the words, which stays.
     pub(super) fn steps(&mut self, ends: &[&str]) -> Result<()> {
-        if self.nesting == MAX_NESTING {
-            return Err(too_deep());
-        }
-        self.nesting += 1;
+        sql_types::stack::check()?;
         let around = self.place;
         while !self.c.word().is_some_and(|word| ends.contains(&word)) {
             self.step()?;
             self.c.expect_token(&Token::SemiColon)?;
         }
         self.place = around;
-        self.nesting -= 1;
         Ok(())
     }
 

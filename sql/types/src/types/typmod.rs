@@ -300,7 +300,10 @@ fn quote_if_needed(name: &str) -> String {
 pub fn builtin_type_named(name: &str) -> Option<Oid> {
     let trimmed = name.trim();
     let registry = Registry::get();
-    if let Some(element) = trimmed.strip_suffix("[]") {
+    if let Some(mut element) = trimmed.strip_suffix("[]") {
+        while let Some(inner) = element.trim_end().strip_suffix("[]") {
+            element = inner;
+        }
         let element = builtin_type_named(element)?;
         return registry.array_of(element).or(registry.array_element(element).map(|_| element));
     }

@@ -55,6 +55,7 @@ impl Lowerer {
         left: &[Expr],
         guard: Option<&Expr>,
     ) -> Result<Option<Expr>> {
+        sql_types::stack::check()?;
         let (conditions, comparisons) = inner.conditions.split_at(inner.conditions.len() - left.len());
         let with = |more: Option<Expr>| Decorrelated {
             query: inner.query.clone(),

@@ -10,7 +10,7 @@ use crate::ir::{
     SubqueryKind, TableFunction, rewrite,
 };
 use crate::privilege::need;
-use crate::syntax::{self, Statement};
+use crate::syntax::Statement;
 use crate::types::TypeRef;
 use crate::words::FunctionLanguage;
 use crate::{Oid, Result};
@@ -25,10 +25,8 @@ pub fn inline_set_functions(cx: &BindContext<'_>, statement: &Statement, query: 
     if !has_call || writes {
         return Ok(());
     }
-    syntax::with_deep_stack(statement.nesting, || {
-        let mut params = ParamTypes::default();
-        Binder::new(cx.catalog, cx.search_path, cx.session, &mut params, &statement.text).inline_all(query)
-    })
+    let mut params = ParamTypes::default();
+    Binder::new(cx.catalog, cx.search_path, cx.session, &mut params, &statement.text).inline_all(query)
 }
 
 /// The call of an item that is one user-defined function without `WITH ORDINALITY`.

@@ -9,14 +9,10 @@ use crate::bind::select::output_columns;
 use crate::ir::{Expr, ExprKind, FromEntry, FromKind, Offset, Subquery, SubqueryId, SubqueryKind};
 use crate::registry::{CastContext, Registry, Volatility};
 use crate::syntax::json::{Format, Options, Returning, Value};
-use crate::syntax::too_deep;
 use crate::types::sql_json::{self, ItemType, Keys, Nulls, Operation};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, Function, JsonKeyUniqueness, JsonPredicateType, OrderByExpr};
-
-/// Queries around a `JSON_ARRAY(query)`. It makes two of one pair of parentheses, which is all that the parser counts.
-const MAX_QUERY_LEVELS: usize = 100;
 
 /// Whether the JSON of all values depends neither on settings nor on the catalog.
 fn are_immutable(values: &[Expr]) -> bool {
@@ -246,9 +242,6 @@ impl Binder<'_> {
         let ast::Expr::Subquery(rows) = rows else {
             return Err(SqlError::internal("JSON_ARRAY of no query"));
         };
-        if self.levels.len() > MAX_QUERY_LEVELS {
-            return Err(too_deep());
-        }
         let options = Options { nulls: Nulls::Absent, keys: Keys::Any, returning };
         let mut ty = self.ty(Oid::JSON);
         let query = self.in_subquery(|binder| {

@@ -7,12 +7,12 @@ use crate::bind::scope::Clause;
 use crate::ir::{Expr, ExprKind, FromEntry, FromItem, FromKind, Offset, TableFunction};
 use crate::syntax::json::{self as written, Form};
 use crate::syntax::lexer::offset_of;
-use crate::syntax::too_deep;
 use crate::types::jsonpath::Path;
 use crate::types::sql_json::{Behavior, Operation, QueryFunction, TableColumn, TablePath};
 use crate::types::{TypeRef, json};
 use crate::{Oid, Result, SqlError, SqlState};
 use rustc_hash::FxHashSet;
+use sql_types::stack::too_deep;
 use sqlparser::ast::{self, Spanned, TableAlias};
 
 /// Levels of NESTED PATH. An operation has two levels for each, and `serde_json` reads 128.

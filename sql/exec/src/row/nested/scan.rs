@@ -161,6 +161,7 @@ impl Search<'_, '_> {
     }
 
     async fn open_other<'p>(&mut self, table: &'p NestedTable, row: &Row, wanted: u64) -> Found<Scan<'p>> {
+        sql_types::stack::check()?;
         let (eval, mut tuples) = (self.over(row), vec![]);
         let runs: Vec<Vec<Part<'p>>> = match &table.source {
             NestedSource::PartitionTree(tree) => {

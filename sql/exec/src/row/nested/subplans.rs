@@ -55,6 +55,7 @@ impl Search<'_, '_> {
     }
 
     async fn subplan_result(&mut self, subplan: &NestedSubPlan, row: &Row) -> Found<Datum> {
+        sql_types::stack::check()?;
         if let Some(guard) = &subplan.guard
             && !guard.passes(&self.over(row), &[])?
         {

@@ -224,7 +224,7 @@ impl Run<'_> {
         unwrap: bool,
         sink: Sink<'_>,
     ) -> Found<Flow> {
-        interrupt::check(1).map_err(Failure::Hard)?;
+        sql_types::stack::check().and_then(|()| interrupt::check(1)).map_err(Failure::Hard)?;
         let Some((step, rest)) = steps.split_first() else { return sink(found) };
         let (item, lax) = (found.value, self.path.lax);
         let wants_elements = !matches!(

@@ -29,6 +29,9 @@ impl Env<'_> {
         let is_same = from.oid == to.ty.oid && to.ty.typmod < 0 && to.row.is_none();
         let value = if is_same || value.is_null() { value } else { self.changed((value, from), to)? };
         self.check_domain(to.domain, &value)?;
+        if to.ty.oid == Oid::RECORD {
+            sql_types::memory::check_row(std::slice::from_ref(&value))?;
+        }
         Ok(value)
     }
 

@@ -10,10 +10,9 @@ use super::{Env, Machine, Routine, Rows, Site, Stop, within_fragment};
 use crate::cancel::CancelToken;
 use crate::error::Notice;
 use crate::expr::CallContext;
-use crate::expr::call::stack_address;
 use crate::syntax::plpgsql::program::{Command, FragmentId, Op, QuerySource};
 use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::{Oid, Result, SqlError};
 use parking_lot::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::Relaxed};
 
@@ -22,9 +21,6 @@ const MAX_ITERATIONS: u32 = 1 << 21;
 
 /// What a query or a handled error counts as.
 const ITERATIONS_OF_MUCH: u32 = 16;
-
-/// Bytes of stack that calls inside each other may take. `resources::STACK` leaves as much beside the deepest expression.
-const MAX_STACK: usize = 4 << 20;
 
 /// Rows of one statement that are read in place.
 const MAX_ROWS: usize = 1024;
@@ -35,8 +31,6 @@ pub struct Calls<'a> {
     /// That of the outermost routine, and so of all.
     pub(super) cache_entry: u64,
     cancel: Option<&'a CancelToken>,
-    /// The address of the stack at the outermost call.
-    stack: usize,
     iterations: AtomicU32,
     is_given_up: AtomicBool,
     has_session: AtomicBool,
@@ -48,7 +42,6 @@ impl<'a> Calls<'a> {
         Calls {
             cache_entry: routine.cache_entry,
             cancel,
-            stack: stack_address(),
             iterations: AtomicU32::new(0),
             is_given_up: AtomicBool::new(false),
             has_session: AtomicBool::new(cancel.is_some()),
@@ -110,9 +103,7 @@ pub(in crate::expr) fn call(
 ) -> Result<Datum> {
     let routine = site.routine(function, types, cx)?.filter(|routine| routine.signature.may_run_in_place);
     if let Some(calls) = cx.around {
-        if stack_address().abs_diff(calls.stack) > MAX_STACK {
-            return Err(SqlError::new(SqlState::STATEMENT_TOO_COMPLEX, "stack depth limit exceeded"));
-        }
+        sql_types::stack::check_call()?;
         let Some(routine) = routine else { return Err(calls.give_up()) };
         return run(&routine, args, cx, calls);
     }

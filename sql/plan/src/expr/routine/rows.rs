@@ -110,6 +110,7 @@ impl Machine {
         };
         if let Some(slot) = whole.filter(|slot| self.frame.types[*slot].is_record) {
             self.frame.types[slot] = Typed::record(Oid::RECORD, Some(shape.clone()));
+            sql_types::memory::check_row(&row)?;
             self.frame.values[slot] = shape.row(row);
             return Ok(());
         }
@@ -273,7 +274,7 @@ impl Env<'_> {
                 let row = self.row(own, typed_values(shape, row))?;
                 self.check_domain(typed.domain, &row).map(|()| row)
             }
-            (None, false) if typed.is_record => Ok(shape.row(row)),
+            (None, false) if typed.is_record => sql_types::memory::check_row(&row).map(|()| shape.row(row)),
             _ => typed_values(shape, row).next().map_or(Ok(Datum::Null), |only| self.converted(only, typed)),
         }
     }

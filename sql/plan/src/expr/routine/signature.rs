@@ -106,7 +106,8 @@ impl Signature {
             gives: ReturnKind::Void,
             reading: Reading::ToCheck,
         };
-        let program = parse_function(FunctionLanguage::PlPgSql, body, &header)?;
+        let program =
+            crate::syntax::cancellable(|| parse_function(FunctionLanguage::PlPgSql, body, &header))?;
         let result = ResultSpec {
             typed: Typed::plain(TypeRef::of(Oid::VOID)),
             variables: vec![],

@@ -54,6 +54,7 @@ pub(super) struct SetOperation {
 
 impl Source {
     pub(super) fn of_query(query: &Query, work_table: Option<usize>, scope: &Scope) -> Result<Source> {
+        sql_types::stack::check()?;
         if let Some(SetOp { kind, all, left, right, types }) = query.set_op.as_deref() {
             let (left, right) = (TablelessQuery::new(left, scope)?, TablelessQuery::new(right, scope)?);
             let operation = SetOperation { kind: *kind, all: *all, left, right, work_table };

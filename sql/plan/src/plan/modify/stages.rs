@@ -29,6 +29,7 @@ pub(super) fn split(
     catalog: &CatalogSnapshot,
     plan: PlanQuery<'_>,
 ) -> Result<Option<(Query, Vec<RowStage>)>> {
+    sql_types::stack::check()?;
     if needs_values(query) {
         return Ok(None);
     }

@@ -100,6 +100,7 @@ struct StepBuilder<'a> {
 impl StepBuilder<'_> {
     /// Adds the steps of an expression, and replaces it by the slot of its value.
     fn evaluate(&mut self, expr: &mut Expr, guard: Option<usize>) -> Result<usize> {
+        sql_types::stack::check()?;
         if let ExprKind::Column(column) = expr.kind {
             return Ok(column.column as usize - 1);
         }

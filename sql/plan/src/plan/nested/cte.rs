@@ -41,6 +41,8 @@ struct Inliner<'c> {
 
 impl Inliner<'_> {
     fn query(&mut self, query: &mut Query) -> Result<()> {
+        sql_types::interrupt::check(1000)?;
+        sql_types::stack::check()?;
         let counts: Vec<usize> = (0..query.ctes.len() as u32).map(|index| readers(query, index)).collect();
         self.frames.push(vec![]);
         for (mut cte, readers) in std::mem::take(&mut query.ctes).into_iter().zip(counts) {

@@ -91,6 +91,8 @@ impl Found {
 impl Request<'_> {
     /// `None`: something in the item needs the batch executor.
     pub(super) fn paths(&self) -> Result<Option<Paths>> {
+        sql_types::interrupt::check(100)?;
+        sql_types::stack::check()?;
         if !self.planner.spend(self.predicates.iter().map(|predicate| predicate.expr.size().1).sum()) {
             return Ok(None);
         }

@@ -139,6 +139,7 @@ pub(in crate::plan) fn push_into(
     inner: &mut Query,
     catalog: &CatalogSnapshot,
 ) -> Result<bool> {
+    sql_types::stack::check()?;
     let gives_sets = inner.targets.iter().any(|target| target.expr.returns_set());
     if gives_sets
         || inner.limit.is_some()
