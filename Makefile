@@ -83,6 +83,7 @@ COLLECTION_ARGS ?=
 DOCUMENT_DIFF_ARGS ?=
 COLUMNAR_ARGS ?=
 NESTED_ARGS ?=
+NESTING_ARGS ?= --minutes 60 --max-delay 2
 PLAN_DIFF_ARGS ?= --cases 5000 --searches 50
 SQL_DIFF_ARGS ?= --cases 15000
 HISTORY_ARGS ?= --transactions 100000 --kills 5 --negative-control
@@ -225,13 +226,14 @@ test: setup
 
 test-full:
 	@$(MAKE) --no-print-directory test TEST_BUILD=release PROTOCOL=both REPEAT_SHARE=0/1 DOCS_ARGS=--all-drivers
+	@$(MAKE) --no-print-directory test-console-full TEST_BUILD=release
 
 BUILD_TESTS = $(TEST_ENV) $(call cargo,$(TEST_BUILD),build) --workspace --bins --tests --examples
 test-build: setup
 	$(BUILD_TESTS)
 
-test-unit test-real-time test-simulated $(NODE_PARTS) $(CLUSTER_PARTS) test-console: test-build
-$(NODE_PARTS) $(CLUSTER_PARTS) test-console: BIN = $(call target_dir,$(TEST_BUILD))/release
+test-unit test-real-time test-simulated $(NODE_PARTS) $(CLUSTER_PARTS) test-console test-console-full: test-build
+$(NODE_PARTS) $(CLUSTER_PARTS) test-console test-console-full: BIN = $(call target_dir,$(TEST_BUILD))/release
 ifeq ($(TEST_BUILD),quick)
 export $(LARGE_STACK)
 endif
@@ -263,9 +265,11 @@ test-sql:
 	$(WITH) -- $(BIN)/kernel-diff --recorded sqllogic/kernels/recorded.tsv --accepted sqllogic/kernels/accepted.txt
 
 test-smoke:
+	@scripts/setup.sh clients
 	$(BIN)/system-tests crash-loop --binary $(PHANTOMDB) --rounds 5 --cancels 24
 	$(BIN)/system-tests powercut --binary $(PHANTOMDB) --cuts 10 --negative-control
 	$(BIN)/system-tests bad-input --binary $(PHANTOMDB)
+	tests/nesting/run.sh $(PHANTOMDB) --seed 1 --min-count 2000 --max-count 30000 --timeout-ms 100 --pumped 30
 	$(WITH) -- $(BIN)/system-tests protocol-diff --expected tests/protocol/expected
 	$(BIN)/system-tests histories --binary $(PHANTOMDB) --kills 1
 	$(BIN)/bench tpcc --binary $(PHANTOMDB) --alone --warehouses 2 --percent 2 --terminals 8 --runs 1 --warm-up 0 --seconds 2
@@ -331,6 +335,10 @@ test-sdk:
 test-console:
 	@scripts/setup.sh console
 	console/run.sh test $(PHANTOMDB) $(CONSOLE_ARGS)
+
+test-console-full:
+	@scripts/setup.sh console backups
+	PATH="$$PATH:$(CACHE)/minio/bin" console/run.sh full $(PHANTOMDB) $(CONSOLE_ARGS)
 
 PARTITION_DUMP = $(WITH) -- python3 -B tests/clients/psql/partition_trees.py
 SCHEMA_DUMP = $(BIN)/with-server -- sh -c '$(WITH) -- python3 -B tests/clients/psql/definitions.py \
@@ -544,6 +552,10 @@ backups: build
 
 restore-cases: setup
 	RESTORES=$(RESTORE_CASES) $(TEST_ENV) $(call RUN_CARGO,test) --test server -- --nocapture random_restores
+
+nesting-fuzz: server
+	@scripts/setup.sh clients
+	tests/nesting/run.sh $(PHANTOMDB) $(NESTING_ARGS)
 
 api-fuzz: build
 	$(WITH) -- tests/http_api/fuzz.sh
