@@ -97,7 +97,7 @@ def take_peak_mib(server: Phantom) -> int:
 
 
 def outcome(server: Phantom, trial: Trial, options: argparse.Namespace) -> tuple[str, float]:
-    """Runs a trial in a transaction that is rolled back. Returns its SQLSTATE, and the seconds from its last statement's start."""
+    """Runs a trial in a transaction that is rolled back. Returns its SQLSTATE, and the seconds that it took."""
     hung = threading.Timer(options.hang_seconds, server.process.kill)
     with contextlib.closing(server.admin.connect(user="plain")) as connection, connection.cursor() as cursor:
         cursor.execute(f"SET phantom.executor = {trial.executor}; SET statement_timeout = {options.timeout_ms}; BEGIN")
