@@ -18,6 +18,13 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::task;
 use txn::Key;
 
+/// A thread of the node waits for each call that is being served, so one statement may have only this many inside each other.
+const MAX_NESTED_CALLS: usize = 64;
+
+tokio::task_local! {
+    static NESTED_CALLS: usize;
+}
+
 #[derive(Clone)]
 pub(super) struct SessionRequests {
     pub(super) node: Arc<SqlNode>,
@@ -122,7 +129,13 @@ impl Request {
                 let _ = reply.send(locked);
             }
             Request::Call { function, types, args, reply } => {
-                let results = cx.runner.call_function(function, &types, args, cx).await;
+                let results = match NESTED_CALLS.try_get().unwrap_or(0) {
+                    MAX_NESTED_CALLS => Err(sql_types::stack::too_deep()),
+                    around => {
+                        let call = cx.runner.call_function(function, &types, args, cx);
+                        NESTED_CALLS.scope(around + 1, call).await
+                    }
+                };
                 let _ = reply.send(results);
             }
         }
