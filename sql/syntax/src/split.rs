@@ -79,6 +79,7 @@ pub(super) fn statement(text: &Arc<str>, tokens: Vec<TokenWithSpan>, end: usize)
     let start = tokens.first().and_then(|t| offset_of(t.span)).unwrap_or(end);
     let stop = tokens.last().and_then(|t| end_of(t.span)).unwrap_or(end);
     stack::check()?;
+    sql_types::memory::check()?;
     height::check(&tokens)?;
     let body = body(text, tokens, end).map_err(|error| crate::newer::explained(error, text, start..stop))?;
     Ok(Statement { body, text: text.clone(), range: start..stop, as_of: None })

@@ -146,7 +146,8 @@ fn name_items(tokens: &mut Vec<TokenWithSpan>, first: usize, end: usize) {
     commas.insert(0, first - 1);
     commas.push(end);
     // From the last one on, so that the positions before it stay.
-    for item in commas.windows(2).rev() {
+    let length = tokens.len();
+    for item in commas.windows(2).rev().take_while(|_| super::cancel::goes_on(length)) {
         let (start, mut stop) = (item[0] + 1, item[1]);
         let span = tokens[start].span;
         let mut name = Token::Word(Word { value: "null".into(), quote_style: None, keyword: Keyword::NULL });

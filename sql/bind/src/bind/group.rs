@@ -22,6 +22,14 @@ pub(super) fn has_grouping_sets(clause: &GroupByExpr) -> bool {
     matches!(clause, GroupByExpr::Expressions(keys, _) if keys.iter().any(makes_sets))
 }
 
+fn check_set_count(sets: usize) -> Result<()> {
+    if sets > 4096 {
+        let message = "too many grouping sets present (maximum 4096)";
+        return Err(SqlError::new(SqlState::STATEMENT_TOO_COMPLEX, message));
+    }
+    Ok(())
+}
+
 impl Binder<'_> {
     pub(super) fn group_by(&mut self, clause: &GroupByExpr) -> Result<()> {
         let GroupByExpr::Expressions(keys, modifiers) = clause else {
@@ -48,12 +56,7 @@ impl Binder<'_> {
                 }
                 other => self.alternatives(other)?,
             };
-            if sets.len() * alternatives.len() > 4096 {
-                return Err(SqlError::new(
-                    SqlState::STATEMENT_TOO_COMPLEX,
-                    "too many grouping sets present (maximum 4096)",
-                ));
-            }
+            check_set_count(sets.len() * alternatives.len())?;
             sets = sets
                 .iter()
                 .flat_map(|set| alternatives.iter().map(move |more| [set.as_slice(), more].concat()))
@@ -120,16 +123,16 @@ impl Binder<'_> {
         };
         match key {
             ast::Expr::Rollup(lists) => {
+                check_set_count(lists.len() + 1)?;
                 let parts = parts(self, lists)?;
                 Ok((0..=parts.len()).rev().map(|n| parts[..n].concat()).collect())
             }
             ast::Expr::Cube(lists) => {
-                let parts = parts(self, lists)?;
-                if parts.len() > 12 {
+                if lists.len() > 12 {
                     let message = "CUBE is limited to 12 elements";
                     return Err(SqlError::new(SqlState::TOO_MANY_COLUMNS, message));
                 }
-                Ok(cube(&parts))
+                Ok(cube(&parts(self, lists)?))
             }
             // Among GROUPING SETS `sqlparser` reads them as calls.
             ast::Expr::Function(call) if is_nested(key) => {

@@ -25,6 +25,7 @@ pub(super) async fn objects(grant: &Grant, cx: &mut ExecContext<'_>) -> Result<&
     }
 
     for mut object in targets::all(&grant.targets, cx)? {
+        cx.cancel.check_with_deadline()?;
         let Descriptor::Builtin(named) = &object else {
             if order.apply(&mut object, cx)? {
                 change::replace(cx, object).await?;
