@@ -32,7 +32,6 @@ async fn objects_that_would_break_or_change_others_are_rejected() {
     query_rows(&client, first).await.unwrap();
     for (statement, code) in [
         ("create table lasting (a fleeting)", "0A000"),
-        ("create cast (mood as text) with function spoken", "0A000"),
         ("select 'a' collate caseless intersect select 'A'", "0A000"),
         ("select array_agg(distinct 'a' collate caseless)", "0A000"),
         ("select t from (values ('a' collate caseless)) v (t) group by rollup (t)", "0A000"),
@@ -57,6 +56,11 @@ async fn objects_that_would_break_or_change_others_are_rejected() {
         let rejected = query_rows(&client, statement).await.unwrap_err();
         assert!(rejected.starts_with(code), "{statement}: {rejected}");
     }
+    // The policy keeps the cast that it was created with.
+    let cast = "create cast (mood as text) with function spoken; insert into diary values ('a');
+                alter table diary enable row level security; grant select on diary to installer; set role installer";
+    query_rows(&client, cast).await.unwrap();
+    assert_eq!(query_rows(&client, "select m::text from diary").await.unwrap(), ["installer"]);
     drop(client);
     server.shutdown().await.unwrap();
 }
