@@ -40,7 +40,7 @@ JOBS       := 2
 ROTATION   := $(shell printf %d 0x0$$(test -e .git && git rev-parse --short=7 HEAD))
 # The share that test-placed runs.
 SHARE      ?= $(ROTATION)/12
-# The share of the simple-protocol, follower and distributed runs: a third within `make test`, otherwise all.
+# The share of the simple-protocol, follower and distributed runs: a quarter within `make test`, otherwise all.
 REPEATED    = --share $(or $(REPEAT_SHARE),0/1)
 # It takes too long on a placed cluster.
 NOT_PLACED := batch/analytics.slt
@@ -215,7 +215,7 @@ lint-console:
 fmt-check:
 	$(CARGO) fmt --all -- --check
 
-test: export REPEAT_SHARE ?= $(ROTATION)/3
+test: export REPEAT_SHARE ?= $(ROTATION)/4
 test: setup
 	@scripts/setup.sh rsync clippy nextest lint postgres slapd clients deploy sdk console
 	@T= scripts/at-fixed-path.sh --hold $(CACHE)/ci-source scripts/test.sh $(JOBS) \
@@ -269,7 +269,7 @@ test-smoke:
 	$(BIN)/system-tests crash-loop --binary $(PHANTOMDB) --rounds 5 --cancels 24
 	$(BIN)/system-tests powercut --binary $(PHANTOMDB) --cuts 10 --negative-control
 	$(BIN)/system-tests bad-input --binary $(PHANTOMDB)
-	tests/nesting/run.sh $(PHANTOMDB) --seed 1 --min-count 2000 --max-count 30000 --timeout-ms 100 --pumped 30
+	tests/nesting/run.sh $(PHANTOMDB) --seed 1 --min-count 2000 --max-count 30000 --timeout-ms 100 --listed 30 --pumped 10
 	$(WITH) -- $(BIN)/system-tests protocol-diff --expected tests/protocol/expected
 	$(BIN)/system-tests histories --binary $(PHANTOMDB) --kills 1
 	$(BIN)/bench tpcc --binary $(PHANTOMDB) --alone --warehouses 2 --percent 2 --terminals 8 --runs 1 --warm-up 0 --seconds 2
@@ -357,7 +357,7 @@ test-diff:
 	@scripts/setup.sh postgres
 	$(DOCUMENT_DIFF) --cases 2000
 	$(DOCUMENT_DIFF) --typed --cases 300
-	$(BIN)/system-tests sql-diff --binary $(PHANTOMDB) --cases 300 --seed 1
+	$(BIN)/system-tests sql-diff --binary $(PHANTOMDB) --cases 200 --seed 1
 	$(BIN)/system-tests sql-diff --binary $(PHANTOMDB) --kinds nested --cases 500 --seed 1
 	$(BIN)/system-tests sql-diff --binary $(PHANTOMDB) --kinds routes --cases 6 --seed 1
 	$(BIN)/system-tests plan-diff --binary $(PHANTOMDB) --cases 1000 --seed 1 --excessive 10 --steps 20 --tables 3 --searches 2

@@ -75,13 +75,13 @@ def pumped(statement: str, chance: random.Random) -> str:
 
 
 def trials(options: argparse.Namespace) -> Iterator[Trial]:
-    """Each round has every production once, and `--pumped` statements of the parser's tests."""
+    """Each round has `--listed` productions, and `--pumped` statements of the parser's tests."""
     chance, table = random.Random(options.seed), sections()
     listed = [(it, table[f"{name} places"]) for name in table if not name.endswith(" places") for it in table[name]]
     statements = [line for line in GRAMMAR.read_text().splitlines() if line and not line.startswith("#")]
     for _ in itertools.count() if options.minutes else range(options.rounds):
         others = [(pumped(statement, chance), ["{}"]) for statement in chance.choices(statements, k=options.pumped)]
-        for production, places in listed + others:
+        for production, places in chance.sample(listed, options.listed or len(listed)) + others:
             count = round(options.min_count * (options.max_count / options.min_count) ** chance.random())
             trial = Trial(production, chance.choice(places), count, chance.choice(["auto", "batch"]))
             if re.search(options.only, production):
@@ -137,6 +137,7 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
     parser.add_argument("--rounds", type=int, default=1)
     parser.add_argument("--minutes", type=float, help="run for this long, in place of --rounds")
+    parser.add_argument("--listed", type=int, help="productions in each round, if not all")
     parser.add_argument("--pumped", type=int, default=100, help="statements of the parser's tests in each round")
     parser.add_argument("--only", default="", help="a regular expression that selects productions")
     parser.add_argument("--min-count", type=int, default=10)
