@@ -68,8 +68,9 @@ async fn a_statement_that_expands_too_far_is_refused() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_chain_of_materialized_queries_ends_before_the_stack_does() {
-    // A server inside the test would have the stacks of the test's threads.
-    let (server, _dir) = Server::insecure();
+    // A server inside the test would have the stacks of the test's threads. With less memory, the longest chain fails with 53200.
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path(), &["--insecure", "--memory", "4GiB"]);
     let client = server.client().await;
     let chain = |links: usize, joins: usize| {
         let joins =
