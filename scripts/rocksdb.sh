@@ -1,14 +1,26 @@
 #!/bin/sh
-# Compiles RocksDB, from the sources that its crate brings, into $ROCKSDB_LIB_DIR/librocksdb.a, unless it is there.
+# rocksdb.sh debug|release: prints the directory that has librocksdb.a for that profile, and first makes it if it is missing.
 #
 # The crate's own build takes each of 340 files by itself, and nearly all of that time goes into reading the same headers
-# again: an hour of CPU time. Here four files include the others, as RocksDB's own `make unity.a` has it: five minutes. A
-# plain `cargo build`, without ROCKSDB_LIB_DIR, still works the crate's way.
+# again: an hour of CPU time. Here four files include the others, as RocksDB's own `make unity.a` has it. A debug build takes
+# conda-forge's library of the same version instead, where micromamba is installed.
 set -eu
-: "${ROCKSDB_LIB_DIR:?is where the library goes; the Makefile sets it}"
-[ -e "$ROCKSDB_LIB_DIR/librocksdb.a" ] && exit 0
-
 cd "$(dirname "$0")/.."
+version=$(grep -A1 '"librocksdb-sys"' Cargo.lock | sed -n 's/^version = ".*+\(.*\)"/\1/p')
+kind=compiled
+if [ "$1" = debug ] && command -v micromamba >/dev/null; then kind=conda; fi
+directory=${PHANTOMDB_ROCKSDB:?make setup sets it}/$version-$kind-$(cksum <scripts/rocksdb.sh | cut -d' ' -f1)
+echo "$directory"
+
+mkdir -p "$directory"
+exec 9>"$directory/lock"
+flock 9
+[ -e "$directory/librocksdb.a" ] && exit 0
+work=$directory/work
+rm -rf "$work"
+mkdir "$work"
+finish() { mv "$work/librocksdb.a" "$directory" && rm -rf "$work"; }
+
 cargo fetch --locked --quiet
 # The directory of a crate's sources, of the version that Cargo.lock names.
 crate() {
@@ -19,6 +31,22 @@ crate() {
 lz4=$(crate lz4-sys)/liblz4/lib
 zstd=$(crate zstd-sys)/zstd/lib
 cd "$(crate librocksdb-sys)"
+
+if [ $kind = conda ]; then
+    micromamba create -q -y -p "$work/conda" --override-channels -c conda-forge --no-deps "rocksdb=$version=*_default" zlib >&2
+    # That library also calls zlib and Snappy, which we never select. conda-forge has no static Snappy.
+    for part in snappy snappy-sinksource; do "${CXX:-c++}" -fPIE -w -DNDEBUG -I. -c "snappy/$part.cc" -o "$work/$part.o"; done
+    cd "$work"
+    ar -M <<SCRIPT
+create librocksdb.a
+addlib conda/lib/librocksdb.a
+addlib conda/lib/libz.a
+addmod snappy.o snappy-sinksource.o
+save
+SCRIPT
+    finish
+    exit
+fi
 
 # What the crate's build.rs gives on Linux, with RocksDB's own -O2. As part of a program, its functions can be inlined; -fPIC
 # forbids that. We read none of its per-thread counters. The block cache is charged what the allocator really hands out.
@@ -33,9 +61,6 @@ flags="-std=c++20 -O2 -fPIE -fno-semantic-interposition -fvisibility-inlines-hid
     -DROCKSDB_SCHED_GETCPU_PRESENT -DROCKSDB_AUXV_GETAUXVAL_PRESENT -DROCKSDB_FALLOCATE_PRESENT
     -DROCKSDB_RANGESYNC_PRESENT -DROCKSDB_MALLOC_USABLE_SIZE -DNPERF_CONTEXT -DNIOSTATS_CONTEXT"
 
-work=$ROCKSDB_LIB_DIR/work
-rm -rf "$work"
-mkdir -p "$work"
 { grep -v '^util/build_version.cc$' rocksdb_lib_sources.txt; echo ../build_version.cc; } |
     while read -r source; do
         case $source in
@@ -54,11 +79,10 @@ sed 's/invalidate_page_cache(_invalidate_page_cache)/invalidate_page_cache(false
     >"$work/table/sst_file_writer.cc"
 grep -q 'invalidate_page_cache(false)' "$work/table/sst_file_writer.cc" || { echo "rocksdb: the patch no longer applies" >&2; exit 1; }
 
-echo "rocksdb: compiling, about 3 minutes on 2 cores"
+echo "rocksdb: compiling, which takes a few minutes" >&2
 # The longest first, two at a time: each takes up to 3 GiB.
 # shellcheck disable=SC2086  # a list of words on purpose
 printf '%s\n' db rest utilities table |
     xargs -P 2 -I '{}' "${CXX:-c++}" $flags -c "$work/{}.cc" -o "$work/{}.o"
 ar crs "$work/librocksdb.a" "$work"/*.o
-mv "$work/librocksdb.a" "$ROCKSDB_LIB_DIR/librocksdb.a"
-rm -rf "$work"
+finish

@@ -22,9 +22,19 @@ fn main() {
         return;
     }
     let directory = PathBuf::from(variable("OUT_DIR"));
+    link_compiler_libraries_statically(&directory);
     for argument in ARGUMENTS.into_iter().filter(|argument| works(argument, &directory)) {
         println!("cargo::rustc-link-arg-bins={argument}");
     }
+}
+
+/// The program then needs only glibc, whichever compiler built it. rustc names these libraries itself, so options such as
+/// `-static-libstdc++` have no effect. Instead the linker finds these scripts before it finds the shared libraries.
+fn link_compiler_libraries_statically(directory: &Path) {
+    for (name, archives) in [("libstdc++.so", "-l:libstdc++.a"), ("libgcc_s.so", "-l:libgcc_eh.a -l:libgcc.a")] {
+        std::fs::write(directory.join(name), format!("GROUP({archives})")).expect("the directory is this script's");
+    }
+    println!("cargo::rustc-link-arg-bins=-L{}", directory.display());
 }
 
 fn variable(name: &str) -> String {
