@@ -31,8 +31,11 @@ fn main() {
 /// The program then needs only glibc, whichever compiler built it. rustc names these libraries itself, so options such as
 /// `-static-libstdc++` have no effect. Instead the linker finds these scripts before it finds the shared libraries.
 fn link_compiler_libraries_statically(directory: &Path) {
-    for (name, archives) in [("libstdc++.so", "-l:libstdc++.a"), ("libgcc_s.so", "-l:libgcc_eh.a -l:libgcc.a")] {
-        std::fs::write(directory.join(name), format!("GROUP({archives})")).expect("the directory is this script's");
+    for (name, archives) in
+        [("libstdc++.so", "-l:libstdc++.a"), ("libgcc_s.so", "-l:libgcc_eh.a -l:libgcc.a")]
+    {
+        std::fs::write(directory.join(name), format!("GROUP({archives})"))
+            .expect("the directory is this script's");
     }
     println!("cargo::rustc-link-arg-bins=-L{}", directory.display());
 }

@@ -3,17 +3,18 @@
 
 mod workload;
 
-use crate::access::ExecContext;
-use crate::bind::Names;
-use crate::catalog::IndexDescriptor;
-use crate::pgcatalog::deparse;
-use crate::pgcatalog::expression::Style;
-use crate::plan::Sizes;
-use crate::plan::advice::{Advisor, IndexAdvice, hypothetical};
-use crate::quote::quote_identifier;
-use crate::syntax::{self, Body};
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState, ddl};
+use sql_bind::bind::Names;
+use sql_catalog::catalog::IndexDescriptor;
+use sql_ddl::ddl;
+use sql_plan::plan::Sizes;
+use sql_plan::plan::advice::{Advisor, IndexAdvice, hypothetical};
+use sql_runtime::access::ExecContext;
+use sql_syntax::Body;
+use sql_system::pgcatalog::deparse;
+use sql_system::pgcatalog::expression::Style;
+use sql_types::quote::quote_identifier;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::Statement;
 
 const CREATE: Oid = Oid(15_106);
@@ -44,7 +45,7 @@ fn text(value: &str) -> (Oid, Datum) {
 
 fn create(statements: &str, cx: &mut ExecContext<'_>) -> Result<Vec<Datum>> {
     let mut rows = vec![];
-    for statement in syntax::parse(statements).map_err(SqlError::unplaced)? {
+    for statement in sql_syntax::parse(statements).map_err(SqlError::unplaced)? {
         let index = match &statement.body {
             Body::Ddl(tree) if let Statement::CreateIndex(create) = &**tree => {
                 ddl::described_index(create, cx)?
@@ -93,7 +94,7 @@ fn definition(index: &IndexDescriptor, names: &Names<'_>) -> Option<String> {
 }
 
 fn advise(
-    workload: Vec<crate::plan::advice::WorkloadStatement>,
+    workload: Vec<sql_plan::plan::advice::WorkloadStatement>,
     cx: &mut ExecContext<'_>,
 ) -> Result<Vec<Datum>> {
     let (view, catalog) = (cx.txn.view(cx.node), cx.txn.catalog().shared().clone());
@@ -104,7 +105,7 @@ fn advise(
     let names = Names { catalog: &catalog, session: cx.info };
     let row = |IndexAdvice { index, ids, cost_before, cost_after, saved_millis }| {
         let cost = |cost: f64| {
-            (Oid::FLOAT8, Datum::Float8((cost * crate::plan::explain::ROW_COST * 100.0).round() / 100.0))
+            (Oid::FLOAT8, Datum::Float8((cost * sql_plan::plan::explain::ROW_COST * 100.0).round() / 100.0))
         };
         Some(Datum::record(vec![
             (Oid::REGCLASS, Datum::Oid(index.table)),

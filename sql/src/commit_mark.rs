@@ -20,11 +20,12 @@ pub(crate) use expiry::start;
 pub(crate) use local::lock_fences;
 pub use slots::{assign_slots, samples_without_marks};
 
-use crate::access::ExecContext;
-use crate::catalog::feature::COMMIT_MARKS;
-use crate::shared::commit_mark::{CommitMark, FENCES, GLOBAL_MARKS, SID};
-use crate::types::{Datum, now};
-use crate::{Oid, Result, SqlError, SqlState, txn_error};
+use sql_catalog::catalog::feature::COMMIT_MARKS;
+use sql_catalog::txn_error;
+use sql_runtime::access::ExecContext;
+use sql_state::shared::commit_mark::{CommitMark, FENCES, GLOBAL_MARKS, SID};
+use sql_types::types::{Datum, now};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use storage::key::{ColumnOrder, KeyWriter, table_prefix};
 use txn::{Access, Key, TxnOptions, Uncancellable};
 

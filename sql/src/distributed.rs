@@ -43,9 +43,9 @@ pub use gateway::{resume_gateway, start_gateway};
 pub(crate) use meta_leader::resume_gateways;
 pub use meta_leader::{adopt_gateways, serve_gateway};
 
-use crate::node::SqlNode;
-use crate::shared::Sessions;
 use cluster::proto::sql as proto;
+use sql_runtime::node::SqlNode;
+use sql_state::shared::Sessions;
 use std::sync::Arc;
 
 /// What the handlers of one node work on.

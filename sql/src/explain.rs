@@ -23,9 +23,9 @@ mod text;
 
 pub(crate) use run::{ExplainState, captured, run};
 
-use crate::Oid;
-use crate::access::instrument::{Instrument, Measured};
-use crate::plan::explain::ExplainPlan;
+use sql_plan::plan::explain::ExplainPlan;
+use sql_runtime::access::instrument::{Instrument, Measured};
+use sql_types::Oid;
 
 /// An EXPLAIN, with what its execution has measured.
 struct Explaining<'e> {

@@ -7,8 +7,8 @@ pub(crate) mod sampler;
 
 pub use sampler::Sampler;
 
-use crate::shared::activity::Activity;
 use cluster::proto::history::{Record, record::Body};
+use sql_state::shared::activity::Activity;
 
 pub(crate) fn record(time: i64, of: &Activity, body: Body) -> Record {
     Record { time, role: of.role.0, database: of.database.0, query_id: of.query_id, body: Some(body) }

@@ -43,18 +43,11 @@ pub mod subscriber;
 
 pub use distributed::{adopt_gateways, resume_gateway, serve_gateway, start_gateway};
 pub use sql_batch as batch;
-use sql_bind::bind;
-use sql_catalog::privilege;
 pub use sql_catalog::{cancel, catalog, ir, settings, statistics, txn_error};
-use sql_ddl::{ddl, jobs};
-use sql_exec as exec;
 pub use sql_functions as functions;
 pub use sql_plan::{expr, plan, table};
-use sql_runtime::analyze;
 pub use sql_runtime::{access, capture, node, remote, resources, vector_index};
 pub use sql_state::{info, log, session_line, shared};
 pub use sql_syntax::{self as syntax, words};
-use sql_system::pgcatalog;
-use sql_types::quote;
 pub use sql_types::{Oid, Result, SqlError, SqlState, error, memory, oid, regex, registry, stack, types};
 pub use start::start;

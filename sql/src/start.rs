@@ -5,25 +5,27 @@ mod migration;
 mod sagas;
 mod upgrades;
 
-use crate::batch;
-use crate::node::{SqlNode, SqlOptions};
-use crate::resources::Engine;
-use crate::{Result, analyze, commit_mark, distributed, jobs, replication};
+use crate::{commit_mark, distributed, replication};
 use futures::future::BoxFuture;
+use sql_ddl::jobs;
+use sql_runtime::analyze;
+use sql_runtime::node::{SqlNode, SqlOptions};
+use sql_runtime::resources::Engine;
+use sql_types::Result;
 use std::sync::Arc;
 use txn::TxnDb;
 
 /// Opens the SQL layer over a store, and lets the jobs continue that were in progress when the node stopped.
 pub fn start(db: Arc<TxnDb>, options: SqlOptions) -> BoxFuture<'static, Result<Arc<SqlNode>>> {
     Box::pin(async move {
-        let engine = Engine::new(&options.memory, batch::with_planner)?;
+        let engine = Engine::new(&options.memory, sql_batch::with_planner)?;
         let node = SqlNode::load(db, options, engine).await?;
         distributed::resume_gateways(&node).await?;
         migration::run(&node).await;
         upgrades::run(&node).await;
         replication::retention::start(&node).await?;
         jobs::start(&node);
-        batch::columnar::start(&node)?;
+        sql_batch::columnar::start(&node)?;
         analyze::automatic::start(&node);
         commit_mark::start(&node);
         Ok(node)

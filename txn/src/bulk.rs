@@ -15,11 +15,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::task::JoinHandle;
+use txn_buffer::run::{Run, RunWrite};
+use txn_buffer::{Expect, Position};
+use txn_keys::{check_prefix_free, index_prefix, span_of_prefix};
 
-use crate::buffer::run::{Run, RunWrite};
-use crate::buffer::{Expect, Position};
 use crate::db::off_thread;
-use crate::key::{check_prefix_free, index_prefix, span_of_prefix};
 use crate::large::bulk_locks::BulkLock;
 use crate::large::files::Files;
 use crate::large::spill_area::{Kind, Layout};

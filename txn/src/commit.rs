@@ -25,14 +25,15 @@ use cluster::{Route, Spread};
 use storage::Ts;
 use storage::engine::{Direction, ReadMode, Space, Span, WriteBatch};
 use storage::mvcc::{self, TxnTag};
+use txn_buffer::key_changes;
+use txn_buffer::{Expect, Write};
+use txn_keys::cursor::Cursor;
 
 use crate::backend::{self, Backend, QUEUE_PAUSE, Rejected};
-use crate::buffer::{Expect, Write};
 use crate::db::off_thread;
 use crate::detach::detach;
 use crate::distributed::Coordinator;
 use crate::injected::Bug;
-use crate::key::cursor::Cursor;
 use crate::large;
 use crate::large::validate::net_write;
 use crate::participant::KeyHash;
@@ -40,8 +41,7 @@ use crate::participant::cache::Newest;
 use crate::participant::inflight::{CommitSlot, Latches};
 use crate::transaction::{MayChange, Require, RequiredSpan};
 use crate::{
-    Access, Error, Isolation, Key, Result, Transaction, TxnDb, distributed, key, key_changes,
-    parallel_commit, unlogged,
+    Access, Error, Isolation, Key, Result, Transaction, TxnDb, distributed, parallel_commit, unlogged,
 };
 
 /// Bytes of a write buffer that commits in one proposal: half of what may wait for the log.
@@ -257,7 +257,7 @@ pub(crate) async fn validate_writes(db: &Arc<TxnDb>, work: &Work, tag: TxnTag) -
         if work.is_own(at) {
             continue;
         }
-        let newest = db.read_closed(key::hash(key), key, Ts::MAX).await?;
+        let newest = db.read_closed(txn_keys::hash(key), key, Ts::MAX).await?;
         if newest.tag == tag && newest.ts > Ts::ZERO {
             return Ok(Some(newest.ts));
         }
@@ -335,7 +335,7 @@ pub(crate) async fn validate_reads(
 ) -> Result<()> {
     let injected = &db.participant.injected;
     for (key, require) in required.iter().filter(|_| !injected.has(Bug::OtherLocksBelieved)) {
-        let hash = key::hash(key);
+        let hash = txn_keys::hash(key);
         if !injected.has(Bug::ValidationHurries) {
             db.close_key(hash, key, ts, Some(slot)).await?;
         }
@@ -385,7 +385,7 @@ fn first_change(db: &TxnDb, required: &RequiredSpan, upto: Ts) -> Result<Option<
         }
     }
     // Nothing has changed where no live row is: the head of a queue.
-    let prefix = key::index_prefix(&span.lo);
+    let prefix = txn_keys::index_prefix(&span.lo);
     let from = db.participant.tombstones.behind(prefix, &span.lo, Direction::Forward, after);
     let from = from.filter(|_| db.ranges().is_span_local(span));
     let span = &Span { lo: from.unwrap_or_else(|| span.lo.clone()), hi: span.hi.clone() };

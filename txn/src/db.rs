@@ -10,14 +10,14 @@ use parking_lot::Mutex;
 use storage::Ts;
 use storage::engine::{Collected, Direction, Engine as _, Iter as _, ReadMode, Snapshot, Space, Span};
 use storage::mvcc;
+use txn_keys::Coverage;
+use txn_keys::cursor::Cursor;
 
 use crate::backend::Backend;
 use crate::change_log::ShardRequests;
 use crate::distributed::{Peers, Role, RoutedBackend, get, resumption};
 use crate::gc::{BtreeGc, History};
 use crate::injected::Bug;
-use crate::key::cursor::Cursor;
-use crate::key::{self, Coverage};
 use crate::large;
 use crate::lock::TxnId;
 use crate::metrics::TxnMetrics;
@@ -218,7 +218,7 @@ impl TxnDb {
     /// Reads the row of a key that a snapshot at `ts` sees, where it lies in memory: in the row cache (then
     /// `read` runs under a short lock), or in the engine. Never waits.
     pub fn read_cached<R>(&self, key: &[u8], ts: Ts, mut read: impl FnMut(&[u8]) -> R) -> Lookup<R> {
-        let (hash, generation) = (key::hash(key), self.peers.generation());
+        let (hash, generation) = (txn_keys::hash(key), self.peers.generation());
         if self.participant.close_ts_for_key(hash, key, ts).is_some()
             || !self.is_closed(key, ts)
             || self.is_rerouted_since(generation)
@@ -252,7 +252,7 @@ impl TxnDb {
         if self.peers.has_remote_ranges() && get::is_preferred(self, key, ts) {
             return get::row(self, key, ts).await;
         }
-        let hash = key::hash(key);
+        let hash = txn_keys::hash(key);
         self.close_key(hash, key, ts, None).await?;
         self.read_closed(hash, key, ts).await
     }
@@ -283,7 +283,7 @@ impl TxnDb {
 
     /// The same for a span.
     pub(crate) async fn close_span(&self, span: &Span, ts: Ts, own: Option<&Arc<CommitSlot>>) -> Result<()> {
-        let (coverage, others) = (key::coverage(span), if own.is_some() { ts.prev() } else { ts });
+        let (coverage, others) = (txn_keys::coverage(span), if own.is_some() { ts.prev() } else { ts });
         let mut since = None;
         loop {
             let generation = self.peers.generation();
@@ -314,7 +314,7 @@ impl TxnDb {
                 self.await_commit(&large.slot, Ts::MAX, &|held| held == key).await?;
             }
             if self.leads_key(key) {
-                let newest = self.read_closed(key::hash(key), key, Ts::MAX).await?;
+                let newest = self.read_closed(txn_keys::hash(key), key, Ts::MAX).await?;
                 if !self.peers.is_spread() || self.is_decided(key, newest.ts) && self.leads_key(key) {
                     return Ok(newest);
                 }
@@ -334,7 +334,7 @@ impl TxnDb {
     pub(crate) async fn guess_newest(self: &Arc<Self>, key: &[u8]) -> Result<Newest> {
         match self.leads_key(key) {
             true => self.read_newest(key).await,
-            false => Box::pin(self.read_closed(key::hash(key), key, Ts::MAX)).await,
+            false => Box::pin(self.read_closed(txn_keys::hash(key), key, Ts::MAX)).await,
         }
     }
 
@@ -346,7 +346,7 @@ impl TxnDb {
 
     /// Names what the index of a span holds for a snapshot that is closed there. `None`: it has changed since, or may have.
     pub(crate) fn stamp(&self, changes: &Changes, span: &Span, ts: Ts) -> Option<Stamp> {
-        self.backend.ranges().is_span_local(span).then(|| changes.stamp(key::coverage(span), ts))?
+        self.backend.ranges().is_span_local(span).then(|| changes.stamp(txn_keys::coverage(span), ts))?
     }
 
     /// Bounds the timestamps of the versions that the participant has not heard of. For one caller at a time.
@@ -364,7 +364,7 @@ impl TxnDb {
     /// Whether nobody can have changed a key since a snapshot that saw it; the caller has locked it. `false` says
     /// nothing.
     pub(crate) fn is_unchanged(&self, key: &[u8], since: Ts) -> bool {
-        let index = Coverage::Index(key::hash(key::index_prefix(key)));
+        let index = Coverage::Index(txn_keys::hash(txn_keys::index_prefix(key)));
         // In this order: a commit is noted before it leaves the map.
         self.participant.inflight.holder(key).is_none()
             && self.leads_key(key)
@@ -404,8 +404,8 @@ impl TxnDb {
         if self.participant.large.len() > 0 {
             return Ok(false);
         }
-        let index = key::index_prefix(key);
-        let span = key::span_of_prefix(index);
+        let index = txn_keys::index_prefix(key);
+        let span = txn_keys::span_of_prefix(index);
         let mut iter = self.backend.snapshot().iter(Space::Data, &span, ReadMode::CacheOnly)?;
         let end = match iter.seek_lt(&span.hi) {
             Ok(true) => mvcc::split(iter.key())?.0,

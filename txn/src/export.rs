@@ -7,10 +7,10 @@ use storage::Ts;
 use storage::engine::{Iter as _, ReadMode, Snapshot as _, Space, Span};
 use storage::key::{TABLE_BYTE, UNLOGGED_SIDS, table_prefix};
 use storage::mvcc::{self, TxnTag, Version};
+use txn_keys::cursor::engine_span;
 
 use crate::backend::QUEUE_PAUSE;
 use crate::db::off_thread;
-use crate::key::cursor::engine_span;
 use crate::large::files::Files;
 use crate::pins::Pin;
 use crate::{Error, KvBlock, Result, TxnDb};

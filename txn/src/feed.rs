@@ -21,7 +21,7 @@ use storage::mvcc;
 
 use crate::participant::tombstones::behind;
 use crate::pins::Pin;
-use crate::{Error, Export, Result, TxnDb, key};
+use crate::{Error, Export, Result, TxnDb};
 
 /// Bytes of copied versions that wait for their window to be passed.
 const MAX_BYTES: usize = 32 << 20;
@@ -128,8 +128,8 @@ impl Tap {
 
 impl Unseen {
     fn add(&mut self, more: Span, ts: Ts) {
-        let Some((span, newest)) = self.0.get_mut(key::index_prefix(&more.lo)) else {
-            self.0.insert(key::index_prefix(&more.lo).to_vec(), (more, ts));
+        let Some((span, newest)) = self.0.get_mut(txn_keys::index_prefix(&more.lo)) else {
+            self.0.insert(txn_keys::index_prefix(&more.lo).to_vec(), (more, ts));
             return;
         };
         *newest = ts.max(*newest);
@@ -142,7 +142,7 @@ impl Unseen {
     }
 
     fn has(&self, user: &[u8]) -> bool {
-        self.0.get(key::index_prefix(user)).is_some_and(|(span, _)| span.contains(user))
+        self.0.get(txn_keys::index_prefix(user)).is_some_and(|(span, _)| span.contains(user))
     }
 }
 

@@ -8,13 +8,15 @@
 use storage::Ts;
 use storage::engine::{AnySnapshot, Iter, ReadMode, Snapshot, Space, Span};
 use storage::mvcc;
+use txn_keys::Coverage;
 
 use crate::db::off_thread;
-use crate::key::{self, Coverage};
 use crate::large::Unresolved;
 use crate::large::validate::net_write;
 
-use crate::{Direction, Key, Result, Transaction, TxnDb, key_changes};
+use txn_buffer::key_changes;
+
+use crate::{Direction, Key, Result, Transaction, TxnDb};
 
 /// What a version says of the row before it, and whether it has one itself.
 struct Step {
@@ -27,18 +29,18 @@ impl Transaction {
     /// The key of the row that a snapshot at `since` has under `key`, as committed; `None`: it is deleted. The result holds for
     /// as long as the row is locked under it.
     pub async fn whereabouts(&self, key: &Key, since: Ts) -> Result<Option<Key>> {
-        let (db, prefix) = (self.db.clone(), key::index_prefix(key));
+        let (db, prefix) = (self.db.clone(), txn_keys::index_prefix(key));
         if !db.leads_key(key) {
-            db.close_key(key::hash(key), key, db.snapshot_ts(), None).await?;
+            db.close_key(txn_keys::hash(key), key, db.snapshot_ts(), None).await?;
         }
         let is_heard = db.leads_key(key) || db.ranges().is_local(key);
-        if is_heard && db.participant.breaks.stamp(Coverage::Index(key::hash(prefix)), since).is_some() {
+        if is_heard && db.participant.breaks.stamp(Coverage::Index(txn_keys::hash(prefix)), since).is_some() {
             return Ok(Some(key.clone()));
         }
         if db.needs_refresh() {
             // The chain may lead through any range of the index.
             db.refresh().await?;
-            db.close_span(&key::span_of_prefix(prefix), db.snapshot_ts(), None).await?;
+            db.close_span(&txn_keys::span_of_prefix(prefix), db.snapshot_ts(), None).await?;
         }
         let key = key.clone();
         off_thread(move || follow(&db, key, since)).await

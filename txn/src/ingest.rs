@@ -14,10 +14,10 @@ use storage::Ts;
 use cluster::Route;
 use storage::engine::{Engine as _, Sorted, Space, Span};
 use storage::mvcc::{self, TxnTag, Version};
+use txn_keys::check_prefix_free;
 
 use crate::backend::QUEUE_PAUSE;
 use crate::db::off_thread;
-use crate::key::check_prefix_free;
 use crate::large::Large;
 use crate::large::files::Files;
 use crate::memory::Share;

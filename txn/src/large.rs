@@ -40,17 +40,17 @@ use storage::engine::{AnySnapshot, ReadMode, Span};
 use storage::mvcc::TxnTag;
 use tokio::sync::Notify;
 
-use crate::buffer::{Position, Write};
 use crate::db::off_thread;
 use crate::gc::CoveredKeys;
 use crate::lock::{LockMode, Modes, TxnId};
 use crate::participant::cache::Newest;
 use crate::participant::inflight::CommitSlot;
-use crate::{Key, Result, TxnDb, key};
+use crate::{Key, Result, TxnDb};
 use contents::Contents;
 use in_place::InPlace;
 pub(crate) use list::{LargeTxns, Unresolved};
 use spill_area::{Kind, Layout, SpillArea};
+use txn_buffer::{Position, Write};
 
 /// One large transaction, from its first spill to the end of its resolution.
 pub(crate) struct Large {
@@ -174,7 +174,7 @@ impl Large {
     /// Entries of these keys, which ascend, may come to the spill area.
     pub(crate) fn include<K: AsRef<[u8]>>(&self, db: &TxnDb, kind: Kind, keys: impl Iterator<Item = K>) {
         let neighbours = |key: &[u8]| {
-            let index = key::span_of_prefix(key::index_prefix(key));
+            let index = txn_keys::span_of_prefix(txn_keys::index_prefix(key));
             let range = db.ranges().find(key).filter(|_| self.layout == Layout::InRanges);
             let part =
                 range.and_then(|range| range.spans.intersection(&index.clone().into()).span_of(key).cloned());

@@ -73,9 +73,6 @@ mod transaction;
 mod unlogged;
 mod view;
 
-use txn_buffer::{self as buffer, key_changes};
-use txn_keys as key;
-
 pub use buffer::run::{Run, RunWrite};
 pub use bulk::Load;
 pub use change_log::{ChangeEvent, ChangeReader, LoggedCommit, Lsn};

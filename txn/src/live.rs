@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 use storage::Ts;
 use storage::engine::{AnySnapshot, Direction, ReadMode, Span};
+use txn_keys::Coverage;
+use txn_keys::cursor::Cursor;
 
-use crate::key::cursor::Cursor;
-use crate::key::{self, Coverage};
 use crate::participant::tombstones::{WORTH, Watch, behind};
 use crate::{Result, TxnDb};
 
@@ -64,13 +64,13 @@ impl Live {
     ) -> Result<Live> {
         let (db, passed) = (db.clone(), false);
         if !alone
-            || !matches!(key::coverage(&place.span), Coverage::Index(_))
+            || !matches!(txn_keys::coverage(&place.span), Coverage::Index(_))
             || !db.ranges().is_span_local(&place.span)
         {
             let cursor = place.cursor(snapshot, after)?;
             return Ok(Live { cursor, db, place, passed, run: None, has_passed_newer: false });
         }
-        let mut run = Run { prefix: key::index_prefix(&place.span.lo).to_vec(), ..Run::default() };
+        let mut run = Run { prefix: txn_keys::index_prefix(&place.span.lo).to_vec(), ..Run::default() };
         run.from = match (place.direction, after) {
             (Direction::Forward, None) => place.span.lo.clone(),
             (Direction::Forward, Some(after)) => behind(after),

@@ -4,9 +4,9 @@ use std::cmp::Ordering;
 
 use storage::engine::{AnyIter, AnySnapshot, Iter, ReadMode, Snapshot, Space, Span, Value};
 use storage::{Ts, mvcc};
+use txn_keys::cursor::engine_span;
 
 use crate::Result;
-use crate::key::cursor::engine_span;
 use crate::participant::cache::Newest;
 use crate::participant::decode;
 

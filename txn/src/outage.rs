@@ -17,8 +17,8 @@ use cluster::limits::UNAVAILABLE_TIMEOUT;
 use futures::future::{Either, select};
 use storage::Ts;
 use storage::engine::{RangeId, Span};
+use txn_keys::{index_prefix, prefix_end};
 
-use crate::key::{index_prefix, prefix_end};
 use crate::large::Unresolved;
 use crate::participant::inflight::CommitSlot;
 use crate::{Error, Key, Result, TxnDb};

@@ -47,9 +47,9 @@ use futures::FutureExt;
 use futures::future::ready;
 use storage::Ts;
 use storage::engine::{RangeId, ReadMode, Snapshot as _, WriteBatch};
+use txn_buffer::Write;
 
 use crate::backend::{Backend, Parts, Proposed, QUEUE_PAUSE, Rejected};
-use crate::buffer::Write;
 use crate::commit::Stamped;
 use crate::db::off_thread;
 use crate::detach::Uncancellable;

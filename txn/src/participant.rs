@@ -26,7 +26,6 @@ use crate::change_log::is_log_key;
 use crate::feed::Taps;
 use crate::gc::CoveredKeys;
 use crate::injected::{Bug, InjectedBug};
-use crate::key::{self, Coverage, LOCAL_BYTE};
 use crate::large::in_place::LoadedStorage;
 use crate::large::{Large, spill_area};
 use crate::large::{LargeTxns, record};
@@ -42,6 +41,7 @@ use inflight::{CommitSlot, InFlight};
 use scan_cache::ScanCache;
 use tombstones::TombstoneSpans;
 pub(crate) use txn_caches::{cache, changes, ends, scan_cache, tombstones};
+use txn_keys::{Coverage, LOCAL_BYTE};
 
 /// Batches with more operations than this refresh the row cache but do not fill it.
 const CACHED_BATCH: usize = 256;
@@ -174,7 +174,7 @@ impl Participant {
                     let Ok((key, ts)) = mvcc::split(key) else { continue };
                     noted.add(&self.changes, key, ts);
                     may_have_logged |= is_log_key(key);
-                    self.tombstones.note(key::index_prefix(key), key);
+                    self.tombstones.note(txn_keys::index_prefix(key), key);
                     if storage::key::is_unlogged(key) {
                         self.ends.note(key);
                     }
@@ -272,7 +272,7 @@ impl Participant {
     pub(crate) fn on_ingested(&self, span: &Span, ts: Ts) {
         let spans = std::slice::from_ref(span);
         self.taps.bypassed(spans, ts);
-        self.changes.note(key::hash(key::index_prefix(&span.lo)), ts);
+        self.changes.note(txn_keys::hash(txn_keys::index_prefix(&span.lo)), ts);
         self.uncache(spans);
         self.observe(ts);
     }
@@ -342,9 +342,9 @@ struct Noted {
 impl Noted {
     /// Must be called before the key leaves the in-flight map.
     fn add(&mut self, changes: &Changes, key: &[u8], ts: Ts) {
-        let prefix = key::index_prefix(key);
+        let prefix = txn_keys::index_prefix(key);
         if self.prefix != prefix || self.ts != ts {
-            changes.note(key::hash(prefix), ts);
+            changes.note(txn_keys::hash(prefix), ts);
             self.prefix.clear();
             self.prefix.extend_from_slice(prefix);
             self.ts = ts;
@@ -371,6 +371,6 @@ pub(crate) struct KeyHash {
 
 impl KeyHash {
     pub(crate) fn of(key: &[u8]) -> KeyHash {
-        KeyHash { key: key::hash(key), index: key::hash(key::index_prefix(key)) }
+        KeyHash { key: txn_keys::hash(key), index: txn_keys::hash(txn_keys::index_prefix(key)) }
     }
 }

@@ -8,8 +8,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use storage::Ts;
-
-use crate::key::Padded;
+use txn_keys::Padded;
 
 const SHARDS: usize = 16;
 

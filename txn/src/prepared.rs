@@ -20,7 +20,6 @@ use cluster::proto::txn::GetKind;
 use storage::Ts;
 use storage::engine::Span;
 
-use crate::buffer::Write;
 use crate::commit::{check_required, check_span, check_write, validate_reads};
 use crate::distributed::{self, get};
 use crate::injected::Bug;
@@ -31,6 +30,7 @@ use crate::session::SessionState;
 use crate::transaction::{MayChange, Require, RequiredSpan};
 use crate::{Commit, Error, Key, Result, Transaction, TxnDb, TxnOptions};
 use state::{SerializedState, damaged};
+use txn_buffer::Write;
 pub(crate) use unrestored::Unrestored;
 pub use unrestored::UnrestoredTables;
 

@@ -7,9 +7,9 @@
 use parking_lot::Mutex;
 use rustc_hash::FxHashSet;
 use storage::engine::{Direction, Span};
+use txn_keys::{index_prefix, prefix_end};
 
 use crate::Key;
-use crate::key::{index_prefix, prefix_end};
 
 /// Single keys that are remembered one by one. More of them become spans of whole indexes: memory stays
 /// bounded, and the transaction fails more often than it had to.

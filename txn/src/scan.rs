@@ -16,10 +16,10 @@ use std::time::Instant;
 use bytes::Bytes;
 use storage::Ts;
 use storage::engine::{Direction, ReadMode, Span};
+use txn_buffer::Position;
+use txn_keys::Coverage;
 
-use crate::buffer::Position;
 use crate::db::disk_read;
-use crate::key::{self, Coverage};
 use crate::large::Large;
 use crate::large::Unresolved;
 use crate::large::spill_area::SpillAreaCursor;
@@ -113,7 +113,7 @@ impl Scan {
             true => Ts::ZERO,
             false => own.as_ref().and_then(|own| own.overlay.ts_in_place(&span)).unwrap_or(view.ts()),
         };
-        let index = match key::coverage(&span) {
+        let index = match txn_keys::coverage(&span) {
             Coverage::Index(index) if own.is_none() && base_ts == view.ts() => Some(index),
             _ => None,
         };

@@ -24,8 +24,8 @@ use bytes::Bytes;
 use parking_lot::RwLock;
 use storage::Ts;
 use storage::mvcc::TxnTag;
+use txn_buffer::{Buffer, Position, Write};
 
-use crate::buffer::{Buffer, Position, Write};
 use crate::change_log::{ChangeList, ListSavepoint};
 use crate::commit::{self, Commit};
 use crate::db::disk_read;

@@ -12,13 +12,13 @@ use futures::future::join_all;
 use parking_lot::RwLock;
 use storage::Ts;
 use storage::engine::{Direction, ReadMode, Span};
+use txn_buffer::{Buffer, Position};
 
-use crate::buffer::{Buffer, Position};
 use crate::db::{disk_read, off_thread};
 use crate::large::Large;
 use crate::pins::Pin;
 use crate::reads::ReadSet;
-use crate::{Key, Lookup, Result, Scan, Stamp, TxnDb, key};
+use crate::{Key, Lookup, Result, Scan, Stamp, TxnDb};
 
 /// Reads at one snapshot. Cheap to clone, can be sent to other threads.
 #[derive(Clone)]
@@ -153,7 +153,7 @@ impl ReadView {
 
     /// A hint that a read of this key would take no more than a lookup in the row cache.
     pub fn is_cached(&self, key: &[u8]) -> bool {
-        let is_visible = || self.db.participant.cache.look(key::hash(key), key, |ts, _| ts <= self.ts);
+        let is_visible = || self.db.participant.cache.look(txn_keys::hash(key), key, |ts, _| ts <= self.ts);
         self.reads.is_none() && !self.db.peers.is_spread() && is_visible() == Some(true)
     }
 
@@ -179,7 +179,8 @@ impl ReadView {
     pub async fn load_into_cache(&self, mut keys: Vec<Key>) {
         const MAX_THREADS: usize = 4;
         const MIN_KEYS: usize = 8;
-        let is_cached = |key: &Key| self.db.participant.cache.look(key::hash(key), key, |_, _| ()).is_some();
+        let is_cached =
+            |key: &Key| self.db.participant.cache.look(txn_keys::hash(key), key, |_, _| ()).is_some();
         let may_be_own =
             |key: &Key| self.overlay.as_ref().is_some_and(|it| it.get(key).is_some() || it.spilled(key));
         keys.retain(|key| self.db.ranges().is_local(key) && !is_cached(key) && !may_be_own(key));
@@ -187,8 +188,9 @@ impl ReadView {
         let loads = keys.chunks(keys.len().div_ceil(MAX_THREADS).max(MIN_KEYS)).map(|keys| {
             let (db, keys, ts) = (self.db.clone(), keys.to_vec(), self.ts);
             off_thread(move || {
-                keys.iter()
-                    .try_for_each(|key| db.read_engine(key::hash(key), key, ts, ReadMode::Block).map(drop))
+                keys.iter().try_for_each(|key| {
+                    db.read_engine(txn_keys::hash(key), key, ts, ReadMode::Block).map(drop)
+                })
             })
         });
         // The read of a row meets the same error again.

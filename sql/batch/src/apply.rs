@@ -6,9 +6,6 @@ use super::leaf::{BATCH_ROWS, BatchBuilder, PlanColumn, adapt_df, properties_of}
 use super::measure::OutputMetrics;
 use super::size::{BATCH_BYTES, compacted, long_bytes};
 use super::subplan::{Runner, SubPlan, SubPlanKind, df};
-use crate::resources::error::from_df;
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError};
 use datafusion::arrow::array::{RecordBatch, RecordBatchOptions};
 use datafusion::arrow::compute::concat_batches;
 use datafusion::arrow::datatypes::{Field, Schema, SchemaRef};
@@ -23,6 +20,9 @@ use datafusion::physical_plan::{
     DisplayAs, DisplayFormatType, Distribution, ExecutionPlan, ExecutionPlanProperties, PlanProperties,
 };
 use futures::{StreamExt, stream};
+use sql_runtime::resources::error::from_df;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError};
 use std::cmp::Ordering;
 use std::collections::HashSet;
 use std::fmt;

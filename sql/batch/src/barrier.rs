@@ -16,7 +16,6 @@ use super::aggregate::phases::in_one_phase;
 use super::lookup::LookupSides;
 use super::stepwise::with_driver_in_place;
 use super::wrap::{Plan, WrapExec, Wrapping};
-use crate::resources::cancellable;
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::common::{JoinType, Result as DfResult};
@@ -27,6 +26,7 @@ use datafusion::physical_plan::joins::{HashJoinExec, NestedLoopJoinExec};
 use datafusion::physical_plan::limit::GlobalLimitExec;
 use datafusion::physical_plan::union::UnionExec;
 use datafusion::physical_plan::{ChildrenPropertiesMode, PlanProperties, ReplaceChildrenOptions};
+use sql_runtime::resources::cancellable;
 use std::sync::Arc;
 
 /// What is not handed on.

@@ -18,10 +18,6 @@
 //! infinities exist, and no value is too long. Where the order is not PostgreSQL's, `key` gives a
 //! column that can be compared.
 
-use crate::resources::error::from_df;
-use crate::types::scalar::is_oid_like;
-use crate::types::{Datum, opaque};
-use crate::{Oid, Result, SqlError};
 use datafusion::arrow::array::{
     Array, ArrayRef, ArrowPrimitiveType, AsArray, BinaryViewArray, BinaryViewBuilder, BooleanArray,
     BooleanBuilder, FixedSizeBinaryArray, FixedSizeBinaryBuilder, PrimitiveArray, PrimitiveBuilder,
@@ -34,7 +30,11 @@ use datafusion::arrow::datatypes::{
 };
 use datafusion::scalar::ScalarValue;
 use parking_lot::Mutex;
+use sql_runtime::resources::error::from_df;
 use sql_types::memory;
+use sql_types::types::scalar::is_oid_like;
+use sql_types::types::{Datum, opaque};
+use sql_types::{Oid, Result, SqlError};
 use std::sync::Arc;
 
 /// Bytes that long values are gathered in. By themselves builders take more with each batch, up to 2 MiB for a column of a few

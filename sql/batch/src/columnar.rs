@@ -12,12 +12,13 @@ pub(super) mod stored;
 
 pub(super) use due::{is_worn, min_rows};
 
-use crate::cancel::CancelToken;
-use crate::catalog::Descriptor;
-use crate::node::SqlNode;
-use crate::table::{Columnar, TableCodec};
-use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use due::{KeyRange, RebuildScope};
+use sql_catalog::cancel::CancelToken;
+use sql_catalog::catalog::Descriptor;
+use sql_catalog::txn_error;
+use sql_plan::table::{Columnar, TableCodec};
+use sql_runtime::node::SqlNode;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 

@@ -3,11 +3,11 @@
 //! A short value lies inside its view, without a buffer: from the low bits on, length 12 (32 bits), tag
 //! 21 (8), scale (8), zeros (16), units (64). Two values of one scale differ in nothing but the units.
 
-use crate::types::numeric::units::{POWERS, Units};
-use crate::types::{Datum, Numeric, opaque};
-use crate::{Result, SqlError};
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, BinaryViewArray};
 use datafusion::arrow::buffer::{Buffer, NullBuffer};
+use sql_types::types::numeric::units::{POWERS, Units};
+use sql_types::types::{Datum, Numeric, opaque};
+use sql_types::{Result, SqlError};
 use std::cmp::Ordering;
 use std::sync::Arc;
 

@@ -1,12 +1,12 @@
 //! Dictionary encoding of a column with few distinct values, such as an enum or an array of tags. What is computed row by row then
 //! runs once for each of them.
 
-use crate::Result;
-use crate::resources::error::from_df;
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, GenericByteViewArray, UInt32Array};
 use datafusion::arrow::compute::take;
 use datafusion::arrow::datatypes::{ByteViewType, DataType};
 use rustc_hash::FxHashMap;
+use sql_runtime::resources::error::from_df;
+use sql_types::Result;
 
 /// A shorter column is not encoded.
 const MIN_ROWS: usize = 32;

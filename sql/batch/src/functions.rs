@@ -3,17 +3,18 @@
 
 use super::env::QueryEnv;
 use super::requests::Request;
-use crate::access::out_of_line::ValueSource;
-use crate::access::read::{Cursor, whole_key};
-use crate::cancel::CancelToken;
-use crate::expr::routine::{BoundSql, Rows};
-use crate::expr::{Compiled, EvalContext, UserFunctions};
-use crate::plan::{Access, Plan, PlanKind, SelectPlan, TableRead};
-use crate::syntax::Fragment;
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError, txn_error};
 use futures::FutureExt;
+use sql_catalog::cancel::CancelToken;
+use sql_catalog::txn_error;
 use sql_functions::set::Rows as Values;
+use sql_plan::expr::routine::{BoundSql, Rows};
+use sql_plan::expr::{Compiled, EvalContext, UserFunctions};
+use sql_plan::plan::{Access, Plan, PlanKind, SelectPlan, TableRead};
+use sql_runtime::access::out_of_line::ValueSource;
+use sql_runtime::access::read::{Cursor, whole_key};
+use sql_syntax::Fragment;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError};
 use std::sync::Arc;
 use tokio::runtime::Handle;
 use tokio::task;

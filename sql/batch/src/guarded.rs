@@ -6,8 +6,6 @@
 
 use super::column::arrow_type;
 use super::slice::test_in_slices;
-use crate::resources::error::from_df;
-use crate::{Oid, Result};
 use datafusion::arrow::array::{Array, ArrayRef, BooleanArray, RecordBatch, new_empty_array};
 use datafusion::arrow::compute::kernels::zip::zip;
 use datafusion::arrow::compute::{and_kleene, is_null, or_kleene};
@@ -20,6 +18,8 @@ use datafusion::logical_expr::{
     ColumnarValue, Expr, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
 use datafusion::physical_expr::{PhysicalExpr, create_physical_expr};
+use sql_runtime::resources::error::from_df;
+use sql_types::{Oid, Result};
 use std::sync::Arc;
 
 /// How the operands give a value, from left to right. One operand alone gives its own.

@@ -9,15 +9,15 @@ use super::env::QueryEnv;
 use super::lower::{Lowerer, ThreadMode, reads_outer_cte};
 use super::physical::Planned;
 use super::run::until_cancelled;
-use crate::catalog::CatalogSnapshot;
-use crate::ir::{
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::ir::{
     Cte, CteBody, Expr, ExprKind, FromItem, FromKind, Query, Rewrite, Subquery, SubqueryId, SubqueryKind,
     rewrite,
 };
-use crate::plan::key_subquery::{comparison, fits, readers};
-use crate::plan::{conjuncts_of, in_list};
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_plan::plan::key_subquery::{comparison, fits, readers};
+use sql_plan::plan::{conjuncts_of, in_list};
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 
 /// Scalar subqueries of one statement that run first without being a key. Each takes two passes over the statement.

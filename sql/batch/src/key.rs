@@ -8,11 +8,6 @@ mod number;
 use super::column::ColumnReader;
 use super::dictionary::map_distinct;
 use super::env::QueryEnv;
-use crate::plan::order::{KeyClass, key_class};
-use crate::resources::error::to_df;
-use crate::table::push_value;
-use crate::types::{Datum, TypeRef, input};
-use crate::{Oid, Result, SqlError};
 use datafusion::arrow::array::{ArrayRef, AsArray, BinaryViewBuilder};
 use datafusion::arrow::datatypes::{DataType, Float32Type, Float64Type, Int64Type};
 use datafusion::common::Result as DfResult;
@@ -21,6 +16,11 @@ use datafusion::logical_expr::{
 };
 use datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr};
 use number::{float_key, numeric_keys, numeric_text};
+use sql_plan::plan::order::{KeyClass, key_class};
+use sql_plan::table::push_value;
+use sql_runtime::resources::error::to_df;
+use sql_types::types::{Datum, TypeRef, input};
+use sql_types::{Oid, Result, SqlError};
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 

@@ -82,12 +82,3 @@ pub use env::GivenRows;
 pub use explain::{BatchRun, explain};
 pub use physical::with_planner;
 pub use run::{BatchState, run};
-
-use sql_bind::bind;
-use sql_catalog::{cancel, catalog, ir, settings, txn_error};
-use sql_plan::{expr, plan, table};
-use sql_runtime::{access, node, remote, resources};
-use sql_state::info;
-use sql_syntax::{self as syntax, words};
-use sql_system::pgcatalog;
-use sql_types::{Oid, Result, SqlError, SqlState, registry, types};

@@ -3,10 +3,10 @@
 use super::column::ColumnReader;
 use super::subplan::{Runner, SubPlan};
 use super::unary::take;
-use crate::plan::row_key;
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState};
 use datafusion::arrow::array::RecordBatch;
+use sql_plan::plan::row_key;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 
 /// It reads the sort keys that ties share.

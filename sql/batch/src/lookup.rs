@@ -9,7 +9,6 @@ use super::key::key_type;
 use super::scan::{KeySet, ScanExec};
 use super::unary::UnaryExec;
 use super::wrap::{self, Plan, WrapExec};
-use crate::Oid;
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::config::ConfigOptions;
@@ -29,6 +28,7 @@ use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::statistics::{StatisticsArgs, StatisticsContext};
 use datafusion::physical_plan::union::UnionExec;
 use datafusion_distributed::{BroadcastExec, NetworkBoundaryExt};
+use sql_types::Oid;
 use std::sync::Arc;
 
 /// A larger build side offers only a `KeySet`: its keys would be held outside the query's memory.
@@ -77,7 +77,7 @@ pub(super) fn offers_keys(join: &HashJoinExec, probe: &Plan) -> bool {
 pub(super) fn likely_lookups<'p>(
     plan: &'p Plan,
     env: &QueryEnv,
-) -> crate::Result<Vec<(&'p ScanExec, usize)>> {
+) -> sql_types::Result<Vec<(&'p ScanExec, usize)>> {
     let (mut found, mut left) = (vec![], vec![plan]);
     while let Some(node) = left.pop() {
         left.extend(node.children());

@@ -1,12 +1,12 @@
 //! Takes the values of a path column out of documents.
 
 use super::column::ColumnBuilder;
-use crate::table::{PathColumn, PathForm};
-use crate::types::jsonb::{Number, Value};
-use crate::types::numeric::units::Units;
-use crate::types::{Datum, opaque};
-use crate::{Oid, Result, SqlError};
 use datafusion::arrow::array::{ArrayRef, AsArray};
+use sql_plan::table::{PathColumn, PathForm};
+use sql_types::types::jsonb::{Number, Value};
+use sql_types::types::numeric::units::Units;
+use sql_types::types::{Datum, opaque};
+use sql_types::{Oid, Result, SqlError};
 
 /// The types that `PathForm::Numbers` may have.
 pub(super) const NUMBER_TYPES: [Oid; 4] = [Oid::NUMERIC, Oid::INT4, Oid::INT8, Oid::FLOAT8];

@@ -1,17 +1,17 @@
 //! The channel from a running query to its transaction, which the query's driver (`run`) holds: row locks and calls of
 //! user-defined functions are requests to it, served one after the other.
 
-use crate::access::ExecContext;
-use crate::access::lock::{Taken, lock_tables, prefetch_selected, take_definition, take_selected};
-use crate::access::sequence::store_set;
-use crate::ir::RowLock;
-use crate::node::SqlNode;
-use crate::plan::{Plan, TableUse};
-use crate::table::TableCodec;
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError};
 use parking_lot::{Mutex, RwLock};
+use sql_catalog::ir::RowLock;
 use sql_functions::set::Rows as Values;
+use sql_plan::plan::{Plan, TableUse};
+use sql_plan::table::TableCodec;
+use sql_runtime::access::ExecContext;
+use sql_runtime::access::lock::{Taken, lock_tables, prefetch_selected, take_definition, take_selected};
+use sql_runtime::access::sequence::store_set;
+use sql_runtime::node::SqlNode;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use tokio::sync::{mpsc, oneshot};

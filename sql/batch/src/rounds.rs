@@ -5,8 +5,6 @@
 use super::env::QueryEnv;
 use super::leaf::adapt_df;
 use super::measure::rerun;
-use crate::Oid;
-use crate::catalog::{CatalogSnapshot, TableDescriptor};
 use datafusion::arrow::array::RecordBatch;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_plan::ExecutionPlan;
@@ -14,6 +12,8 @@ use datafusion::physical_plan::execution_plan::execute_stream;
 use futures::{StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
+use sql_catalog::catalog::{CatalogSnapshot, TableDescriptor};
+use sql_types::Oid;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};

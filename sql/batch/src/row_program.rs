@@ -8,15 +8,15 @@ use super::leaf::BatchBuilder;
 use super::requests::Request;
 use super::subplan::{Runner, SubPlan};
 use super::unary::{Recipe, Work, take};
-use crate::expr::Compiled;
-use crate::resources::error::from_df;
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError};
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use futures::StreamExt;
 use rustc_hash::FxHashMap;
+use sql_plan::expr::Compiled;
+use sql_runtime::resources::error::from_df;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError};
 use std::sync::Arc;
 
 /// Steps over slots, which are null when a row begins.

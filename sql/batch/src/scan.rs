@@ -28,9 +28,6 @@ use super::decode::shows_writers;
 use super::env::QueryEnv;
 use super::key::is_key;
 use super::leaf::{PlanColumn, ShownScan, adapt_df, schema_of};
-use crate::ir::FromIndex;
-use crate::plan::{Access, TableRead, TableSize};
-use crate::resources::error::to_df;
 use datafusion::arrow::array::ArrayRef;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::config::ConfigOptions;
@@ -52,6 +49,9 @@ use lookup::JoinKeys;
 use parking_lot::Mutex;
 use run::Running;
 use scan_filter::ScanFilter;
+use sql_catalog::ir::FromIndex;
+use sql_plan::plan::{Access, TableRead, TableSize};
+use sql_runtime::resources::error::to_df;
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 use top_k::Wanted;
@@ -167,7 +167,7 @@ impl ScanExec {
     }
 
     /// The offered keys as predicates over the columns that go out, for tasks.
-    pub(super) fn key_filters(&self) -> crate::Result<Vec<Arc<dyn PhysicalExpr>>> {
+    pub(super) fn key_filters(&self) -> sql_types::Result<Vec<Arc<dyn PhysicalExpr>>> {
         self.keys
             .lock()
             .iter()
@@ -177,7 +177,7 @@ impl ScanExec {
     }
 
     /// The first partition decides for all, which wait for it, whether the offered keys are looked up.
-    fn choose_access(&self) -> crate::Result<()> {
+    fn choose_access(&self) -> sql_types::Result<()> {
         let mut offered = self.keys.lock();
         let mut keys = std::mem::take(&mut *offered);
         keys.retain(|keys| self.plan.is_indexed(keys.output));

@@ -4,10 +4,10 @@
 //! a function gives up when its column grows too large (`check_column`), and the `Slicer` tries again with fewer rows.
 
 use super::size::BATCH_BYTES;
-use crate::{Result, SqlError};
 use datafusion::arrow::array::{Array, ArrayRef, RecordBatch};
 use datafusion::arrow::compute::concat;
 use datafusion::common::Result as DfResult;
+use sql_types::{Result, SqlError};
 use std::cell::Cell;
 
 /// What the functions have reported during the evaluation of one slice.

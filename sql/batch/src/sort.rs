@@ -14,7 +14,6 @@ mod tests;
 use super::leaf::adapt_df;
 use super::measure::OutputMetrics;
 use super::wrap::{Plan, Wrapping};
-use crate::resources::engine::LowMemory;
 use datafusion::common::Result as DfResult;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
@@ -27,6 +26,7 @@ use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMerge
 use datafusion::prelude::SessionConfig;
 use futures::{TryStreamExt, stream};
 use merge::{OUTPUT_BYTES, in_batches_of, merge};
+use sql_runtime::resources::engine::LowMemory;
 use std::sync::Arc;
 
 pub(super) use external::Sorter;

@@ -2,8 +2,6 @@
 //! refuses more memory. In the file, each batch is one Arrow IPC stream.
 
 use super::size::{BATCH_BYTES, compacted, held_bytes, split_by};
-use crate::resources::error::to_df;
-use crate::resources::{Extent, PageFile};
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::buffer::Buffer;
 use datafusion::arrow::ipc::reader::StreamDecoder;
@@ -11,6 +9,8 @@ use datafusion::arrow::ipc::writer::StreamWriter;
 use datafusion::common::{Result as DfResult, internal_datafusion_err};
 use datafusion::execution::TaskContext;
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
+use sql_runtime::resources::error::to_df;
+use sql_runtime::resources::{Extent, PageFile};
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;

@@ -9,13 +9,6 @@ use super::env::QueryEnv;
 use super::leaf::PlanColumn;
 use super::measure::rerun;
 use super::size::{BATCH_BYTES, bytes_of_rows, split_by};
-use crate::expr::Compiled;
-use crate::plan::row_key;
-use crate::resources::error::{from_df, to_df};
-use crate::resources::{RowStore, StoreReader, bytes_of};
-use crate::types::order::integer;
-use crate::types::{Datum, opaque};
-use crate::{Oid, Result, SqlError, SqlState};
 use datafusion::arrow::array::RecordBatch;
 use datafusion::catalog::Session;
 use datafusion::common::Result as DfResult;
@@ -27,6 +20,13 @@ use futures::StreamExt;
 use key_set::{KeySet, KeySetBuilder};
 use rustc_hash::FxHashMap;
 use sql_functions::aggregate::nest;
+use sql_plan::expr::Compiled;
+use sql_plan::plan::row_key;
+use sql_runtime::resources::error::{from_df, to_df};
+use sql_runtime::resources::{RowStore, StoreReader, bytes_of};
+use sql_types::types::order::integer;
+use sql_types::types::{Datum, opaque};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::{Arc, OnceLock};
 
 /// Results are cached for outer values seen before, until they take this many bytes.

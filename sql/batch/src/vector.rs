@@ -25,11 +25,6 @@ pub(super) use input::widened;
 use super::column::{ColumnReader, ValueBuilder, arrow_type};
 use super::env::QueryEnv;
 use super::slice::check_column;
-use crate::catalog::CatalogSnapshot;
-use crate::registry::{ProcRow, Registry};
-use crate::resources::error::to_df;
-use crate::types::Datum;
-use crate::{Oid, Result};
 use datafusion::arrow::array::{ArrayRef, new_null_array};
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::Result as DfResult;
@@ -39,7 +34,12 @@ use datafusion::logical_expr::{
 use datafusion::scalar::ScalarValue;
 use input::{Arg, Input};
 use rustc_hash::FxHashMap;
+use sql_catalog::catalog::CatalogSnapshot;
 use sql_functions::{self, ScalarFn};
+use sql_runtime::resources::error::to_df;
+use sql_types::registry::{ProcRow, Registry};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result};
 use std::hash::{Hash, Hasher};
 use std::sync::{Arc, LazyLock};
 

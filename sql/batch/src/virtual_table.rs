@@ -3,15 +3,15 @@
 use super::env::QueryEnv;
 use super::leaf::BatchBuilder;
 use super::requests::Request;
-use crate::access::{CatalogReads, CatalogSource};
-use crate::catalog::builtin::Row;
-use crate::ir::RowLock;
-use crate::pgcatalog::{CatalogRows, KeyValues};
-use crate::plan::CatalogRead;
-use crate::types::Datum;
-use crate::{Oid, Result};
 use datafusion::arrow::array::RecordBatch;
 use rustc_hash::FxHashSet;
+use sql_catalog::catalog::builtin::Row;
+use sql_catalog::ir::RowLock;
+use sql_plan::plan::CatalogRead;
+use sql_runtime::access::{CatalogReads, CatalogSource};
+use sql_system::pgcatalog::{CatalogRows, KeyValues};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result};
 use std::fmt;
 use std::sync::Arc;
 

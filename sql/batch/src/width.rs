@@ -4,7 +4,6 @@
 use super::leaf::adapt_df;
 use super::size::{BATCH_BYTES, long_bytes};
 use super::wrap::{Plan, Wrapping};
-use crate::resources::error::to_df;
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::Result as DfResult;
@@ -17,6 +16,7 @@ use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMerge
 use datafusion::physical_plan::{ChildrenPropertiesMode, ReplaceChildrenOptions};
 use futures::StreamExt;
 use parking_lot::Mutex;
+use sql_runtime::resources::error::to_df;
 use sql_types::memory::out_of_memory;
 use std::sync::Arc;
 

@@ -1,7 +1,6 @@
 //! Operators that give the rows of their one input, and change only how they come or what is known of them. EXPLAIN has no
 //! line for them, and filters and limits are pushed through. Sorts are not.
 
-use crate::resources::cancellable;
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{Result as DfResult, Statistics};
@@ -13,6 +12,7 @@ use datafusion::physical_plan::metrics::MetricsSet;
 use datafusion::physical_plan::{
     ChildStats, DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties, StatisticsArgs,
 };
+use sql_runtime::resources::cancellable;
 use std::fmt;
 use std::sync::Arc;
 

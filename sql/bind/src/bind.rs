@@ -112,17 +112,17 @@ pub use volatility::{changes, may_change, text_cast_types};
 pub use walk::{same as same_expr, same_over};
 pub use written::{Change, Definition, Written};
 
-use crate::catalog::{
+use scope::{Clause, Level};
+use sql_catalog::catalog::{
     Bindings, CatalogSnapshot, Descriptor, FunctionArg, FunctionDescriptor, StoredQuery, TableDescriptor,
 };
-use crate::info::SessionInfo;
-use crate::ir::{Bound, ColumnRef, Expr, ExprKind, FromIndex, Query, Target};
-use crate::syntax::plpgsql::program::qualified;
-use crate::syntax::{self, Statement};
-use crate::types::TypeRef;
-use crate::words::FunctionLanguage;
-use crate::{Oid, Result, SqlError, SqlState};
-use scope::{Clause, Level};
+use sql_catalog::ir::{Bound, ColumnRef, Expr, ExprKind, FromIndex, Query, Target};
+use sql_state::info::SessionInfo;
+use sql_syntax::Statement;
+use sql_syntax::plpgsql::program::qualified;
+use sql_syntax::words::FunctionLanguage;
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast;
 use std::cell::{OnceCell, RefCell};
 use std::sync::Arc;
@@ -300,7 +300,7 @@ fn bind_with(
     statement: &Statement,
     configure: fn(&budget::Budget),
 ) -> Result<Bound> {
-    let syntax::Body::Bindable(tree) = &statement.body else {
+    let sql_syntax::Body::Bindable(tree) = &statement.body else {
         return Err(SqlError::internal("only queries and modifications are bound"));
     };
     let mut params = std::mem::take(cx.params);
@@ -358,7 +358,7 @@ pub fn bind_expr_text(
     table: Option<&TableDescriptor>,
     want: Option<TypeRef>,
 ) -> Result<Expr> {
-    syntax::with_expression(text, |tree| {
+    sql_syntax::with_expression(text, |tree| {
         let (binder, expr) = over_table(cx, text, tree, table, Naming::StoredExpr(&[]))?;
         settled(binder, expr, want)
     })
@@ -383,7 +383,7 @@ pub fn bind_shown(
     table: Option<&TableDescriptor>,
     want: Option<TypeRef>,
 ) -> Result<Expr> {
-    syntax::with_expression(text, |tree| {
+    sql_syntax::with_expression(text, |tree| {
         let binder = Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, text);
         let (binder, expr) =
             expr_over(Binder { names: Naming::Shown, as_written: true, ..binder }, tree, table)?;
@@ -398,7 +398,7 @@ pub fn bind_with_calls(
     table: Option<&TableDescriptor>,
     want: Option<TypeRef>,
 ) -> Result<Expr> {
-    syntax::with_expression(text, |tree| {
+    sql_syntax::with_expression(text, |tree| {
         let (binder, expr) = over_table(cx, text, tree, table, Naming::Shown)?;
         settled(binder, expr, want)
     })
@@ -410,7 +410,7 @@ pub fn functions_called(
     text: &str,
     table: Option<&TableDescriptor>,
 ) -> Result<Vec<(usize, Oid)>> {
-    syntax::with_expression(text, |tree| {
+    sql_syntax::with_expression(text, |tree| {
         let (binder, _) = over_table(cx, text, tree, table, Naming::Noted(RefCell::default()))?;
         match binder.names {
             Naming::Noted(noted) => Ok(noted.into_inner().functions),
@@ -472,7 +472,7 @@ pub fn bind_predicate(
         PredicateKind::Check => ("CHECK", "check constraint"),
         PredicateKind::Predicate => ("WHERE", "index predicate"),
     };
-    syntax::with_expression(text, |tree| {
+    sql_syntax::with_expression(text, |tree| {
         let (mut binder, expr) = over_table(cx, text, tree, Some(table), Naming::StoredExpr(&[]))?;
         let mut has_subquery = false;
         expr.walk(&mut |e| has_subquery |= matches!(e.kind, ExprKind::Subquery(_)));
@@ -553,7 +553,7 @@ pub fn bind_assignment(
     let mut binder = Binder::new(catalog, &session.search_path, session, &mut params, "");
     binder.push_level();
     let value = Expr::new(ExprKind::Param(1), binder.ty(from));
-    let can = binder.can_coerce(from, binder.base_type(to).oid, crate::registry::CastContext::Assignment);
+    let can = binder.can_coerce(from, binder.base_type(to).oid, sql_types::registry::CastContext::Assignment);
     can.then(|| binder.assign(value, to, None)).transpose()
 }
 
@@ -564,7 +564,7 @@ pub fn bind_trigger_condition(
     text: &str,
 ) -> Result<Expr> {
     let bind = |tree: &ast::Expr| over_change(catalog, table, text, tree, Oid::NONE, true);
-    let query = syntax::with_expression(text, bind)?;
+    let query = sql_syntax::with_expression(text, bind)?;
     let only = query.targets.into_iter().next();
     only.map(|target| target.expr).ok_or_else(|| SqlError::internal("a predicate is missing"))
 }

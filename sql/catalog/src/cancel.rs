@@ -1,8 +1,8 @@
 //! Cancellation of a running statement.
 
-use crate::{Result, SqlError, SqlState};
 use parking_lot::Mutex;
 use sql_types::memory::{self, Account, Charged, Statement, Supervisor};
+use sql_types::{Result, SqlError, SqlState};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU32, Ordering};
 use tokio::time::Instant;

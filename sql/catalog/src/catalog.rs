@@ -80,11 +80,11 @@ pub use table_group::{GroupMember, GroupValue, ROW_COUNTER_BITS, SpanMove, SpanP
 pub use tablespaces::no_tablespace;
 pub use text_search::TextSearchKind;
 
-use crate::Oid;
 use crate::memo::Memo;
-use crate::registry::{RangeRow, Registry, extension};
-use crate::types::TypeRef;
 use rustc_hash::FxHasher;
+use sql_types::Oid;
+use sql_types::registry::{RangeRow, Registry, extension};
+use sql_types::types::TypeRef;
 use std::hash::BuildHasherDefault;
 use std::sync::{Arc, OnceLock};
 use storage::Ts;
@@ -370,7 +370,7 @@ impl CatalogSnapshot {
 
     /// `ArrayValue::element_for` of a declared element type.
     pub fn value_element(&self, declared: Oid) -> Oid {
-        crate::types::ArrayValue::element_for(declared, self.base_type(TypeRef::of(declared)).oid)
+        sql_types::types::ArrayValue::element_for(declared, self.base_type(TypeRef::of(declared)).oid)
     }
 
     /// The type whose operator classes serve a type: enums share one, rows another, arrays a third.

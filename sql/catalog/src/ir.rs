@@ -21,10 +21,10 @@ mod walk;
 pub use properties::{Properties, Rewrite};
 pub use size::{MAX_COPIED_NODES, can_substitute};
 
-use crate::Oid;
-use crate::types::{Datum, TypeRef};
-use crate::words::{LockStrength, Privileges, TriggerEvent};
 use serde::{Deserialize, Serialize};
+use sql_syntax::words::{LockStrength, Privileges, TriggerEvent};
+use sql_types::Oid;
+use sql_types::types::{Datum, TypeRef};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -524,7 +524,7 @@ pub struct Traversal {
 
 #[derive(Clone, Debug)]
 pub struct SearchClause {
-    pub order: crate::syntax::traversal::SearchOrder,
+    pub order: sql_syntax::traversal::SearchOrder,
     pub by: Vec<usize>,
     pub sequence: String,
 }

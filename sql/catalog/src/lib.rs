@@ -18,6 +18,4 @@ pub mod settings;
 pub mod statistics;
 pub mod txn_error;
 
-use sql_syntax::{self as syntax, words};
-use sql_types::{Oid, Result, SqlError, SqlState, oid, registry, types};
 pub use txn_error::txn_error;

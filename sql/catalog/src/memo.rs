@@ -1,8 +1,8 @@
 //! A value that a higher layer derives from a lower layer's data, cached with that data. The owner need not know its type.
 
-use crate::Result;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
+use sql_types::Result;
 use std::any::{Any, TypeId};
 use std::hash::Hash;
 use std::sync::Arc;

@@ -59,7 +59,7 @@ pub fn boolean(text: &str) -> Option<bool> {
     value::parse_bool(text)
 }
 
-use crate::{Result, SqlError, SqlState};
+use sql_types::{Result, SqlError, SqlState};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

@@ -16,11 +16,11 @@ pub use size_probes::Size;
 pub use store::StatisticsStore;
 pub use store::{GUESSED_ROW, TableId};
 
-use crate::Oid;
 use crate::catalog::TableDescriptor;
-use crate::types::{Datum, TypeRef, compare, input, output};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use sql_types::Oid;
+use sql_types::types::{Datum, TypeRef, compare, input, output};
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 use storage::Ts;

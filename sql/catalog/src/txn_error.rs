@@ -1,6 +1,6 @@
 //! Maps errors of the `txn` crate to PostgreSQL's errors.
 
-use crate::{SqlError, SqlState};
+use sql_types::{SqlError, SqlState};
 use txn::{DeadlockEdge, LockObject, TableMode};
 
 /// A transaction's error as the client sees it.

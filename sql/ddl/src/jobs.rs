@@ -28,12 +28,13 @@ pub use control::control;
 use build::run;
 use publish::give_up;
 
-use crate::cancel::CancelToken;
-use crate::node::SqlNode;
-use crate::shared::SessionHandle;
-use crate::shared::jobs::{Driver, Job, JobRequest};
-use crate::{Result, SqlError, SqlState, txn_error};
 use futures::future::BoxFuture;
+use sql_catalog::cancel::CancelToken;
+use sql_catalog::txn_error;
+use sql_runtime::node::SqlNode;
+use sql_state::shared::SessionHandle;
+use sql_state::shared::jobs::{Driver, Job, JobRequest};
+use sql_types::{Result, SqlError, SqlState};
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -106,7 +107,7 @@ async fn alone(node: Arc<SqlNode>, job: Arc<Job>) {
     let locks = LockSession::new(node.db.clone(), 0);
     if let Err(error) = run(&node, &job, &locks, None, &CancelToken::default()).await {
         let record = job.record();
-        let (error, command) = (&*crate::log::bounded(error.message()), &*record.command);
+        let (error, command) = (&*sql_state::log::bounded(error.message()), &*record.command);
         tracing::warn!(error, job = record.id.0, command, "a job has ended early");
         if job.wants_driver() {
             // Even the job's cleanup failed, perhaps for lack of disk space.

@@ -10,14 +10,3 @@
 pub mod query;
 pub mod row;
 pub mod write;
-
-use sql_batch as batch;
-use sql_bind::bind;
-use sql_catalog::{cancel, catalog, ir, privilege, statistics, txn_error};
-use sql_functions as functions;
-use sql_plan::{expr, plan, table};
-use sql_runtime::{access, capture, resources};
-use sql_state::{info, shared};
-use sql_syntax::{self as syntax, words};
-use sql_system::pgcatalog;
-use sql_types::{Oid, Result, SqlError, SqlState, oid, quote, registry, types};

@@ -1,23 +1,23 @@
 //! Runs a query in the executor that `plan::query` chooses: the row executor within its budget, else the batch executor, with the
 //! parts that `plan::mixed` takes out of it.
 
-use crate::access::instrument::Instrument;
-use crate::access::{ExecContext, Progress, RowSink};
-use crate::batch::{self, BatchRun, BatchState, GivenRows};
-use crate::expr::set_function::SideBySide;
-use crate::expr::{CallContext, EvalContext};
-use crate::functions::set;
-use crate::ir::Query;
-use crate::plan::{
+use crate::row::nested::{self, Measurements, Outcome, Rows, ends_statement};
+use futures::future::BoxFuture;
+use parking_lot::Mutex;
+use sql_batch::{BatchRun, BatchState, GivenRows};
+use sql_catalog::ir::Query;
+use sql_catalog::statistics::Size;
+use sql_functions::set;
+use sql_plan::expr::set_function::SideBySide;
+use sql_plan::expr::{CallContext, EvalContext};
+use sql_plan::plan::{
     CallPlan, Calls, FunctionScan, NestedPlan, Plan, QueryPlan, RowPart, RowRun, Sizes, StableCall,
     StableCalls, has_empty_input, mixed_plan,
 };
-use crate::row::nested::{self, Measurements, Outcome, Rows, ends_statement};
-use crate::statistics::Size;
-use crate::types::Datum;
-use crate::{Result, SqlError, SqlState};
-use futures::future::BoxFuture;
-use parking_lot::Mutex;
+use sql_runtime::access::instrument::Instrument;
+use sql_runtime::access::{ExecContext, Progress, RowSink};
+use sql_types::types::Datum;
+use sql_types::{Result, SqlError, SqlState};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -120,7 +120,7 @@ pub fn run<'r>(
                 QueryState::Batch(batch) => {
                     let (state, rest) = &mut **batch;
                     let query = rest.as_ref().unwrap_or(&query.query);
-                    return batch::run(state, plan, query, params, cx, max_rows, sink).await;
+                    return sql_batch::run(state, plan, query, params, cx, max_rows, sink).await;
                 }
             }
         }

@@ -9,11 +9,3 @@
 pub mod expr;
 pub mod plan;
 pub mod table;
-
-use sql_bind::bind;
-use sql_catalog::{cancel, catalog, ir, memo, privilege, settings, statistics};
-use sql_functions as functions;
-use sql_state::{info, log, shared};
-use sql_syntax::{self as syntax, words};
-use sql_system::{pgcatalog, system};
-use sql_types::{Oid, Result, SqlError, SqlState, error, oid, quote, registry, types};

@@ -84,7 +84,6 @@ mod terms;
 mod waiting;
 pub mod window;
 
-pub use crate::bind::conjuncts_of;
 pub use access::{Access, Edge, Inclusive, KeyItems, KeyList, RangeBound, TableRead};
 pub use body::Bodies;
 pub use call::{CallPlan, ProcedureArgs, ProcedurePlan};
@@ -140,6 +139,7 @@ pub use sample::BlockSample;
 pub use select::SelectPlan;
 pub use select::plan_select;
 pub use size::{Contents, Estimator, ItemSizes, TableSize, rows_of, table_size};
+pub use sql_bind::bind::conjuncts_of;
 pub use stable_calls::{StableCall, StableCalls};
 pub use table_read::{Indexes, Reached, choose, has_volatile, reach, reach_as, reach_cheapest};
 pub use tables::locks_of;
@@ -147,13 +147,13 @@ pub use tables::{Locks, TableUse};
 pub use terms::{BoundSearch, TermSearch};
 pub use waiting::{is_deferring, waits};
 
-use crate::catalog::CatalogSnapshot;
 use crate::expr::Compiled;
-use crate::ir::OutputColumn;
-use crate::syntax::Statement;
-use crate::types::Datum;
-use crate::{Oid, SqlError};
 use explain::ExplainPlan;
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::ir::OutputColumn;
+use sql_syntax::Statement;
+use sql_types::types::Datum;
+use sql_types::{Oid, SqlError};
 use std::sync::Arc;
 
 /// Rows of an INSERT that still counts as short.
@@ -211,7 +211,7 @@ pub enum PlanKind {
 pub struct DdlPlan {
     pub statement: Statement,
     /// Only the query of CREATE TABLE AS can use them.
-    pub params: crate::bind::ParamTypes,
+    pub params: sql_bind::bind::ParamTypes,
     /// This runs in place of an UPDATE or DELETE.
     pub catalog_write: Option<CatalogWrite>,
 }

@@ -19,12 +19,3 @@ pub mod remote;
 pub mod resources;
 pub mod vector_index;
 pub mod window;
-
-use sql_bind::bind;
-use sql_catalog::{cancel, catalog, ir, memo, privilege, settings, statistics, txn_error};
-use sql_functions as functions;
-use sql_plan::{expr, plan, table};
-use sql_state::{info, log, shared};
-use sql_syntax::{self as syntax, words};
-use sql_system::pgcatalog;
-use sql_types::{Oid, Result, SqlError, SqlState, error, quote, registry, types};

@@ -31,23 +31,24 @@ pub use sagas::{SagaMetrics, Sagas};
 pub use session_memory::{SessionMemory, SessionReservation};
 pub use split::{LoadSplit, NoSplit, split_by_sample};
 
-use crate::catalog::{
+use crate::resources::{Engine, NodeMemory};
+use sql_catalog::catalog::{
     CatalogSnapshot, CatalogStore, Change, ROW_COUNTER_BITS, Requirements, SequenceDescriptor,
 };
-use crate::pgcatalog::CatalogCache;
-use crate::plan::Bodies;
-use crate::resources::{Engine, NodeMemory};
-use crate::shared::backups::MaybeBackups;
-use crate::shared::counter::{self, Counter};
-use crate::shared::peers::{MetaLeader, SessionJobs};
-use crate::shared::pending_rows::PendingRows;
-use crate::shared::{
+use sql_catalog::statistics::{StatisticsStore, TableId, TableStatistics};
+use sql_catalog::txn_error;
+use sql_plan::plan::Bodies;
+use sql_plan::table::duplicate_key;
+use sql_state::shared::backups::MaybeBackups;
+use sql_state::shared::counter::{self, Counter};
+use sql_state::shared::peers::{MetaLeader, SessionJobs};
+use sql_state::shared::pending_rows::PendingRows;
+use sql_state::shared::{
     Cluster, ExportedSnapshots, Jobs, NodeView, Peers, PreparedTransactions, SequenceState, Sequences,
     StatsCounters, SystemSettings, Xids, restore_id,
 };
-use crate::statistics::{StatisticsStore, TableId, TableStatistics};
-use crate::table::duplicate_key;
-use crate::{Oid, Result, SqlError, SqlState, txn_error};
+use sql_system::pgcatalog::CatalogCache;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::any::Any;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -77,7 +78,7 @@ pub struct SqlOptions {
     /// `None`: searches by vector indexes scan their tables.
     pub vectors: Option<Arc<crate::vector_index::VectorStore>>,
     /// Of the databases that a new data directory begins with.
-    pub locale: crate::catalog::DatabaseLocale,
+    pub locale: sql_catalog::catalog::DatabaseLocale,
 }
 
 pub struct SqlNode {

@@ -12,9 +12,9 @@ pub use report::{broken, decode_report, encode_report, is_of_node};
 pub use workers::Workers;
 pub use workers::{Peer, TaskHost};
 
-use crate::catalog::CatalogSnapshot;
 use crate::node::SqlNode;
-use crate::{Oid, Result};
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_types::{Oid, Result};
 use std::sync::Arc;
 use storage::Ts;
 

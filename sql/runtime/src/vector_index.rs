@@ -30,7 +30,7 @@ pub use maintenance::Maintenance;
 pub use search::{Candidates, KeyFilter, SearchRequest, VectorSearch};
 pub use store::{VectorMetrics, VectorStore, VectorStoreOptions};
 
-use crate::{SqlError, SqlState};
+use sql_types::{SqlError, SqlState};
 
 fn ann_error(error: sql_ann::Error) -> SqlError {
     let code = match &error {

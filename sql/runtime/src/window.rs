@@ -4,14 +4,14 @@
 mod call;
 mod partition;
 
-use crate::cancel::CancelToken;
-use crate::expr::CallContext;
-use crate::plan::window::WindowWork;
 use crate::resources::Engine;
-use crate::types::{self, Datum};
-use crate::{Oid, Result};
 use call::{CallRun, CallState};
 use partition::Partition;
+use sql_catalog::cancel::CancelToken;
+use sql_plan::expr::CallContext;
+use sql_plan::plan::window::WindowWork;
+use sql_types::types::{self, Datum};
+use sql_types::{Oid, Result};
 use std::ops::Range;
 
 /// Rows in the order of their window.

@@ -1,15 +1,15 @@
 //! The statements that index advice is given for, bound with the caller's privileges.
 
-use crate::access::ExecContext;
-use crate::bind::{self, BindContext, ParamTypes};
-use crate::ir::{Bound, CastKind, Expr, ExprKind, Query};
-use crate::plan::advice::WorkloadStatement;
-use crate::privilege::need;
-use crate::syntax::{self, Body, Statement};
-use crate::types::now;
-use crate::{Oid, Result, SqlError, SqlState};
 use cluster::proto::history::{Read, Record, Topic, record};
+use sql_bind::bind::{self, BindContext, ParamTypes};
+use sql_catalog::ir::{Bound, CastKind, Expr, ExprKind, Query};
+use sql_catalog::privilege::need;
+use sql_plan::plan::advice::WorkloadStatement;
+use sql_runtime::access::ExecContext;
+use sql_syntax::{Body, Statement};
 use sql_system::system::history::records;
+use sql_types::types::now;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::collections::BTreeMap;
 
 const DAY_MICROS: i64 = 24 * 3600 * 1_000_000;
@@ -28,7 +28,7 @@ pub(super) fn of_text(text: &str, cx: &ExecContext<'_>) -> Result<Vec<WorkloadSt
             rows: 0,
         })
     };
-    syntax::parse(text).and_then(|all| all.iter().map(one).collect()).map_err(SqlError::unplaced)
+    sql_syntax::parse(text).and_then(|all| all.iter().map(one).collect()).map_err(SqlError::unplaced)
 }
 
 /// Those of the last day in this database, as far as the role may see them and they can be bound without their values.
@@ -59,7 +59,7 @@ pub(super) fn of_history(cx: &ExecContext<'_>) -> Result<Vec<WorkloadStatement>>
     let statements =
         found.into_iter().take(MAX_STATEMENTS).filter_map(|((micros, rows), id, runner, plan)| {
             let path: Vec<Oid> = plan.search_path.into_iter().map(Oid).collect();
-            let bound = bound(syntax::parse(&with_casts(&plan.query)).ok()?.first()?, &path, cx).ok()?;
+            let bound = bound(sql_syntax::parse(&with_casts(&plan.query)).ok()?.first()?, &path, cx).ok()?;
             // Planning can call functions, and would run another role's with the caller's privileges.
             let is_safe = runner == cx.info.role || !calls_functions(&bound);
             is_safe.then(|| WorkloadStatement { bound, id: Some(id), millis: micros as f64 / 1e3, rows })

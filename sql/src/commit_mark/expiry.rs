@@ -1,10 +1,11 @@
 //! Removes commit marks after a day. An hourly scan costs less than an index by time, which every commit would write.
 
 use super::{CommitMark, FENCES, GLOBAL_MARKS, SID, slots};
-use crate::node::SqlNode;
-use crate::shared::commit_mark::{XID_OUTCOMES, XID_STARTS};
-use crate::types::now;
-use crate::{Result, txn_error};
+use sql_catalog::txn_error;
+use sql_runtime::node::SqlNode;
+use sql_state::shared::commit_mark::{XID_OUTCOMES, XID_STARTS};
+use sql_types::Result;
+use sql_types::types::now;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use storage::key::{prefix_span, table_prefix};

@@ -9,9 +9,10 @@
 //! one, so a resolution settles that row first.
 
 use super::{CommitMark, FENCES, MarkKey, SID, key_used, resolve_row, slots};
-use crate::access::ExecContext;
-use crate::types::now;
-use crate::{Result, txn_error};
+use sql_catalog::txn_error;
+use sql_runtime::access::ExecContext;
+use sql_types::Result;
+use sql_types::types::now;
 use storage::key::{prefix_end, prefix_span, table_prefix};
 use txn::{Direction, KvBlock, ReadView, Span, Transaction};
 

@@ -5,12 +5,13 @@
 //! that the range still holds entirely.
 
 use super::{GLOBAL_MARKS, SID, local};
-use crate::catalog::feature::{LOCAL_COMMIT_MARKS, SPAN_MOVES, SPAN_SETS};
-use crate::node::SqlNode;
-use crate::{Result, txn_error};
 use cluster::Descriptor;
 use cluster::keys::{FIRST_DATA, mark_slot, mark_slot_owner, mark_slots};
 use cluster::placement::DEFAULT_REPLICAS;
+use sql_catalog::catalog::feature::{LOCAL_COMMIT_MARKS, SPAN_MOVES, SPAN_SETS};
+use sql_catalog::txn_error;
+use sql_runtime::node::SqlNode;
+use sql_types::Result;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use storage::key::{ColumnOrder, KeyReader, prefix_span, split_table_prefix};

@@ -12,7 +12,7 @@
 //! Integers are big-endian.
 
 use super::lines::bad;
-use crate::Result;
+use sql_types::Result;
 use std::ops::Range;
 
 const SIGNATURE: &[u8; 11] = b"PGCOPY\n\xff\r\n\0";
@@ -93,7 +93,7 @@ impl Tuples {
 
     /// Moves to the next whole tuple of `width` fields; `false`: more input is needed, or there is no
     /// more.
-    pub(super) fn next_tuple(&mut self, width: usize) -> Result<bool, AtField<crate::SqlError>> {
+    pub(super) fn next_tuple(&mut self, width: usize) -> Result<bool, AtField<sql_types::SqlError>> {
         if !self.begun && !self.read_header().map_err(|e| (e, None))? {
             return Ok(false);
         }
@@ -128,7 +128,7 @@ impl Tuples {
         self.read_fields(width)
     }
 
-    fn read_fields(&mut self, width: usize) -> Result<bool, AtField<crate::SqlError>> {
+    fn read_fields(&mut self, width: usize) -> Result<bool, AtField<sql_types::SqlError>> {
         self.fields.clear();
         let mut at = self.at + 2;
         for i in 0..width {
@@ -152,7 +152,7 @@ impl Tuples {
     }
 
     /// The tuple continues in the next chunk, if there is one.
-    fn short(&self, field: usize) -> Result<bool, AtField<crate::SqlError>> {
+    fn short(&self, field: usize) -> Result<bool, AtField<sql_types::SqlError>> {
         if self.complete { Err((bad("unexpected EOF in COPY data"), Some(field))) } else { Ok(false) }
     }
 

@@ -1,8 +1,8 @@
 //! The input of the text and csv formats, converted to UTF-8 before it is cut into lines: in some encodings, the second byte of a
 //! character can look like a backslash or a delimiter.
 
-use crate::Result;
-use crate::types::Encoding;
+use sql_types::Result;
+use sql_types::types::Encoding;
 
 pub(super) struct Converter {
     encoding: Encoding,

@@ -1,6 +1,6 @@
 //! Where in the input an error happened: PostgreSQL's CONTEXT lines.
 
-use crate::SqlError;
+use sql_types::SqlError;
 
 /// The maximum length of the input that a context shows, in bytes.
 const MAX_SHOWN: usize = 100;

@@ -75,7 +75,7 @@ pub(super) fn header_line<'n>(
 mod tests {
     use super::super::fields::Fields;
     use super::*;
-    use crate::syntax::CopyHeader;
+    use sql_syntax::CopyHeader;
 
     fn format(delimiter: u8, null: &str, csv: Option<Quoting>) -> TextFormat {
         TextFormat { delimiter, null: null.into(), header: CopyHeader::No, csv }

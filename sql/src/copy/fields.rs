@@ -1,8 +1,9 @@
 //! A line of the text or csv format, cut into fields.
 
+use sql_types::{Result, SqlError, types};
+
 use super::lines::bad;
 use super::options::{Quoting, TextFormat};
-use crate::{Result, SqlError, types};
 
 /// The fields of one line. Fields without escapes and quotes stay where they are in the line; others
 /// are built in an arena, which is reused from line to line.
@@ -198,7 +199,7 @@ pub(super) fn text_of(line: &[u8]) -> Result<&str, SqlError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::syntax::CopyHeader;
+    use sql_syntax::CopyHeader;
 
     fn text(delimiter: u8, null: &str) -> TextFormat {
         TextFormat { delimiter, null: null.into(), header: CopyHeader::No, csv: None }

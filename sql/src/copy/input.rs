@@ -9,12 +9,12 @@ use super::options::Format;
 use super::parallel::Parsers;
 use super::plan::{CopyDirection, CopyPlan};
 use super::text::{Line, Target, TextReader};
-use crate::access::ExecContext;
-use crate::exec::write::constraint;
-use crate::expr::{CallContext, EvalContext};
-use crate::table::RowEncoder;
-use crate::types::{Datum, Io};
-use crate::{Result, SqlError, SqlState};
+use sql_exec::write::constraint;
+use sql_plan::expr::{CallContext, EvalContext};
+use sql_plan::table::RowEncoder;
+use sql_runtime::access::ExecContext;
+use sql_types::types::{Datum, Io};
+use sql_types::{Result, SqlError, SqlState};
 use std::sync::Arc;
 
 /// A shorter COPY is parsed on its own thread, line by line.

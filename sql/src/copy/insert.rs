@@ -7,15 +7,15 @@ use super::context::at_line;
 use super::lenient::Leniency;
 use super::plan::CopyPlan;
 use super::stored::{Stored, stored_columns};
-use crate::access::{ExecContext, RowChange};
-use crate::exec::write::constraint::{self, Written};
-use crate::exec::write::source::column_value;
-use crate::exec::write::{BulkRows, CopiedRows, Router, Taken};
-use crate::expr::{CallContext, DomainRules, EvalContext};
-use crate::plan::{ColumnSource, ModifyAction, ModifyPlan, PlanKind};
-use crate::table::RowEncoder;
-use crate::types::Datum;
-use crate::{Result, SqlError, SqlState};
+use sql_exec::write::constraint::{self, Written};
+use sql_exec::write::source::column_value;
+use sql_exec::write::{BulkRows, CopiedRows, Router, Taken};
+use sql_plan::expr::{CallContext, DomainRules, EvalContext};
+use sql_plan::plan::{ColumnSource, ModifyAction, ModifyPlan, PlanKind};
+use sql_plan::table::RowEncoder;
+use sql_runtime::access::{ExecContext, RowChange};
+use sql_types::types::Datum;
+use sql_types::{Result, SqlError, SqlState};
 use std::sync::Arc;
 
 /// PostgreSQL writes rows, and so meets duplicates, after this many rows or bytes of input.

@@ -1,16 +1,17 @@
 //! COPY FROM with DEFAULT or ON_ERROR IGNORE. Such a COPY reads all fields as values, on its own thread.
 
+use sql_plan::plan::{self, ColumnSource, Plan, PlanContext, PlanKind};
+use sql_runtime::access::ExecContext;
+use sql_syntax::{CopyOnError, CopyOptions, CopyVerbosity};
+use sql_types::types::{Datum, Io};
+use sql_types::{Result, SqlError, SqlState};
+
 use super::context::{at_value, shown};
 use super::fields::Fields;
 use super::lines::bad;
 use super::plan::{CopyColumn, CopyPlan};
 use super::text::{Cut, Line};
 use super::value;
-use crate::access::ExecContext;
-use crate::plan::{self, ColumnSource, Plan, PlanContext, PlanKind};
-use crate::syntax::{CopyOnError, CopyOptions, CopyVerbosity};
-use crate::types::{Datum, Io};
-use crate::{Result, SqlError, SqlState};
 
 /// Notices stay in memory until the COPY ends, so LOG_VERBOSITY VERBOSE names at most this many rows.
 const MAX_NOTICES: u64 = 10_000;

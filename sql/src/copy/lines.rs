@@ -5,8 +5,8 @@
 //! decision needs a byte that is not there yet, the scan stops before the ambiguous byte and continues with more data.
 
 use super::options::Quoting;
-use crate::{Result, SqlError, SqlState};
 use memchr::memchr3;
+use sql_types::{Result, SqlError, SqlState};
 use std::ops::Range;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

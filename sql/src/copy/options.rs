@@ -1,8 +1,8 @@
 //! COPY's options: defaults filled in, combinations checked as PostgreSQL checks them.
 
-use crate::syntax::{Copy, CopyFormat, CopyHeader, CopyOnError, CopyOptions};
-use crate::types::Encoding;
-use crate::{Result, SqlError, SqlState};
+use sql_syntax::{Copy, CopyFormat, CopyHeader, CopyOnError, CopyOptions};
+use sql_types::types::Encoding;
+use sql_types::{Result, SqlError, SqlState};
 
 /// The format with everything that reading and writing it needs.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -177,11 +177,11 @@ fn syntax(message: &str) -> SqlError {
 
 #[cfg(test)]
 mod tests {
-    use crate::syntax::{self, Body};
+    use sql_syntax::Body;
 
     fn checked(options: &str) -> String {
         let sql = format!("copy t {options}");
-        let statement = syntax::parse(&sql).unwrap().remove(0);
+        let statement = sql_syntax::parse(&sql).unwrap().remove(0);
         let Body::Copy(copy) = statement.body else { panic!("not COPY") };
         match super::format_of(&copy) {
             Ok(_) => "ok".into(),

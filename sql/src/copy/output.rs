@@ -4,13 +4,13 @@ use super::binary;
 use super::encode::{csv_value, header_line, text_value};
 use super::options::{Format, TextFormat};
 use super::plan::{CopyColumn, CopyPlan};
-use crate::access::{ExecContext, Progress, RowSink};
 use crate::dispatch::{self, Execution};
-use crate::expr::CallContext;
 use crate::follower::RunningRemoteQuery;
-use crate::syntax::CopyHeader;
-use crate::types::{Datum, Io};
-use crate::{Result, SqlError};
+use sql_plan::expr::CallContext;
+use sql_runtime::access::{ExecContext, Progress, RowSink};
+use sql_syntax::CopyHeader;
+use sql_types::types::{Datum, Io};
+use sql_types::{Result, SqlError};
 use std::sync::Arc;
 
 /// Bytes of messages after which `CopyOut::next` lets the session send.
@@ -177,7 +177,7 @@ impl Encoder<'_> {
             if i > 0 {
                 self.out.bytes.push(format.delimiter);
             }
-            let _memory = crate::memory::reserve_nested_output(value)?;
+            let _memory = sql_types::memory::reserve_nested_output(value)?;
             match value {
                 Datum::Null => self.out.bytes.extend_from_slice(&format.null),
                 value => self.text_value(value, column, format, row.len() == 1),

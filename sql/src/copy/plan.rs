@@ -2,24 +2,24 @@
 
 use super::lenient::Leniency;
 use super::options::{Format, encoding_of, format_of};
-use crate::bind::{self, BindContext, ParamTypes};
-use crate::catalog::{Column, Descriptor, TableDescriptor, schema_name};
-use crate::expr::{Compiled, compile};
-use crate::ir::{
+use sql_bind::bind::{self, BindContext, ParamTypes};
+use sql_catalog::catalog::{Column, Descriptor, TableDescriptor, schema_name};
+use sql_catalog::ir::{
     Bound, ColumnRef, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind, InsertSource,
     Modify, ModifyKind, Overriding, Query, Target,
 };
-use crate::plan::{self, Around, Plan, PlanContext, PlanKind};
-use crate::privilege::member::{
+use sql_catalog::privilege::member::{
     EXECUTE_SERVER_PROGRAM, READ_SERVER_FILES, WRITE_SERVER_FILES, has_privileges_of,
 };
-use crate::privilege::{is_subject, need};
-use crate::quote::quote_identifier;
-use crate::settings::ReadFrom;
-use crate::syntax::{self, Copy, CopyEndpoint, CopyTarget, Statement};
-use crate::types::{Encoding, TypeRef};
-use crate::words::TriggerEvent;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::privilege::{is_subject, need};
+use sql_catalog::settings::ReadFrom;
+use sql_plan::expr::{Compiled, compile};
+use sql_plan::plan::{self, Around, Plan, PlanContext, PlanKind};
+use sql_syntax::words::TriggerEvent;
+use sql_syntax::{Copy, CopyEndpoint, CopyTarget, Statement};
+use sql_types::quote::quote_identifier;
+use sql_types::types::{Encoding, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::borrow::Cow;
 use std::sync::Arc;
 
@@ -361,7 +361,7 @@ fn plan_as_text(cx: &PlanContext, table: &TableDescriptor, chosen: &[&Column]) -
     let columns: Vec<String> = chosen.iter().map(|c| quote_identifier(&c.name)).collect();
     let schema = quote_identifier(&schema_name(&cx.catalog, table.schema));
     let text = format!("SELECT {} FROM ONLY {schema}.{}", columns.join(", "), quote_identifier(&table.name));
-    let statements = syntax::parse(&text)?;
+    let statements = sql_syntax::parse(&text)?;
     let statement = statements.first().ok_or_else(|| SqlError::internal("a statement vanished"))?;
     let planned = plan_query(cx, statement)?;
     Ok(Planned { table: Some(table.name.clone()), known: known_names(table), ..planned })
@@ -446,13 +446,13 @@ fn filter_of(
     };
     let expr = bind::bind_expr(&mut bind_cx, &statement.text, tree, Some(table), None)?;
     if expr.ty.oid != Oid::BOOL {
-        let ty = crate::types::format_type(expr.ty.oid, -1);
+        let ty = sql_types::types::format_type(expr.ty.oid, -1);
         let message = format!("argument of WHERE must be type boolean, not type {ty}");
         let error = SqlError::new(SqlState::DATATYPE_MISMATCH, message);
         return Err(expr.at.map_or(error.clone(), |at| error.at(at)));
     }
     let mut expr = expr;
-    crate::ir::expand::expand_own_row(&mut expr, table, &cx.catalog)?;
+    sql_catalog::ir::expand::expand_own_row(&mut expr, table, &cx.catalog)?;
     let mut generated = None;
     expr.walk(&mut |e| {
         if let ExprKind::Column(c) = &e.kind {

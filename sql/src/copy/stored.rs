@@ -4,14 +4,15 @@
 //! common types is encoded directly, and all other input is converted to a value first, so bytes and errors are the same on
 //! both paths.
 
+use sql_plan::plan::{ColumnSource, ModifyAction, ModifyPlan};
+use sql_plan::table::RowEncoder;
+use sql_types::types::numeric::DIGIT_WIDTH;
+use sql_types::types::typmod::numeric_parts;
+use sql_types::types::{Io, TypeRef};
+use sql_types::{Oid, Result};
+
 use super::plan::CopyPlan;
 use super::value::{self, digits, iso_date};
-use crate::plan::{ColumnSource, ModifyAction, ModifyPlan};
-use crate::table::RowEncoder;
-use crate::types::numeric::DIGIT_WIDTH;
-use crate::types::typmod::numeric_parts;
-use crate::types::{Io, TypeRef};
-use crate::{Oid, Result};
 
 /// Maximum digits on either side of a number's point that are read here.
 const MAX_DIGITS: usize = 16;
@@ -173,7 +174,7 @@ fn number(digits: &[u8]) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::types::Datum;
+    use sql_types::types::Datum;
 
     /// What is read here has the bytes of the type's own input function.
     #[test]

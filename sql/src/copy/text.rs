@@ -1,5 +1,10 @@
 //! The text and csv formats on input: chunks become lines, and a line becomes the columns of a row.
 
+use sql_plan::table::RowEncoder;
+use sql_syntax::CopyHeader;
+use sql_types::types::{Datum, Io};
+use sql_types::{Result, SqlError};
+
 use super::charset::Converter;
 use super::context::{at_line, at_text, at_value};
 use super::fields::{Fields, text_of};
@@ -9,10 +14,6 @@ use super::options::{Format, TextFormat};
 use super::plan::{CopyColumn, CopyPlan};
 use super::stored::Stored;
 use super::value;
-use crate::syntax::CopyHeader;
-use crate::table::RowEncoder;
-use crate::types::{Datum, Io};
-use crate::{Result, SqlError};
 
 pub(super) struct TextReader {
     pub(super) converter: Option<Converter>,

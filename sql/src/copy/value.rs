@@ -1,15 +1,15 @@
 //! A field's text becomes a value: shortcuts for the plain formats of common types, the type's input function for everything
 //! else.
 
-use crate::types::{Datum, Io, TypeRef};
-use crate::{Oid, Result};
+use sql_types::types::{Datum, Io, TypeRef};
+use sql_types::{Oid, Result};
 
 /// Reads one field.
 pub(super) fn read(io: &Io<'_>, ty: TypeRef, text: &str) -> Result<Datum> {
     let short = match ty.oid {
         Oid::TEXT => return Ok(Datum::text(text)),
         Oid::VARCHAR if ty.typmod < 0 => return Ok(Datum::text(text)),
-        Oid::TID => return crate::types::tid::input_for_copy(text),
+        Oid::TID => return sql_types::types::tid::input_for_copy(text),
         Oid::INT4 => digits(text, 9).map(|v| Datum::Int4(v as i32)),
         Oid::INT8 => digits(text, 18).map(Datum::Int8),
         Oid::INT2 => digits(text, 4).map(|v| Datum::Int2(v as i16)),
@@ -71,7 +71,7 @@ fn days_in(year: i32, month: i32) -> i32 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::types::format::OutputFormat;
+    use sql_types::types::format::OutputFormat;
 
     /// The shortcuts read what the input functions read.
     #[test]

@@ -1,11 +1,11 @@
 //! The functions that administer the cluster. `phantomdb node` and `phantomdb cluster` call them when they use the SQL port.
 
-use crate::access::ExecContext;
-use crate::registry::Registry;
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState};
 use cluster::keys::FIRST_DATA;
 use cluster::members::MemberState;
+use sql_runtime::access::ExecContext;
+use sql_types::registry::Registry;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use storage::engine::RangeId;
 
 /// Runs a function that `Oid::administers_cluster`. All are strict, and none is undone by a rollback.

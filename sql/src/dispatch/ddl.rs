@@ -1,13 +1,17 @@
 //! Statements without a plan: changes of the catalog, sagas' definitions and DO.
 
-use crate::access::ExecContext;
-use crate::log::audit::Entry;
-use crate::plan::DdlPlan;
-use crate::syntax::access::{AccessStatement, Grant, Targets};
-use crate::syntax::ddl::{CommentOn, ObjectKind};
-use crate::syntax::{Body, DdlStatement};
-use crate::types::Datum;
-use crate::{Result, ddl, plpgsql, saga, words};
+use sql_ddl::ddl;
+use sql_plan::plan::DdlPlan;
+use sql_runtime::access::ExecContext;
+use sql_state::log::audit::Entry;
+use sql_syntax::access::{AccessStatement, Grant, Targets};
+use sql_syntax::ddl::{CommentOn, ObjectKind};
+use sql_syntax::words;
+use sql_syntax::{Body, DdlStatement};
+use sql_types::Result;
+use sql_types::types::Datum;
+
+use crate::{plpgsql, saga};
 
 /// Runs one; its command tag.
 pub(super) async fn run(statement: &DdlPlan, params: &[Datum], cx: &mut ExecContext<'_>) -> Result<String> {

@@ -1,14 +1,16 @@
 //! Runs the event triggers of a DDL statement around it, in its transaction, and those of a login.
 
-use crate::access::{ExecContext, MayEnd, Steps, Variables};
-use crate::catalog::{CatalogSnapshot, DdlEvent};
-use crate::ddl::event_trigger::{Report, tag_of};
-use crate::info::SessionInfo;
-use crate::info::event::FiredEvent;
-use crate::plan::DdlPlan;
-use crate::syntax::Body;
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError, ddl, plpgsql};
+use crate::plpgsql;
+use sql_catalog::catalog::{CatalogSnapshot, DdlEvent};
+use sql_ddl::ddl;
+use sql_ddl::ddl::event_trigger::{Report, tag_of};
+use sql_plan::plan::DdlPlan;
+use sql_runtime::access::{ExecContext, MayEnd, Steps, Variables};
+use sql_state::info::SessionInfo;
+use sql_state::info::event::FiredEvent;
+use sql_syntax::Body;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError};
 use sqlparser::ast::Statement as Ast;
 
 /// Runs a statement in a database that has event triggers; its command tag.

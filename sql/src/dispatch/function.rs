@@ -1,20 +1,21 @@
 //! Calling user-defined functions.
 
-use crate::access::instrument::Measured;
-use crate::access::{ExecContext, MayEnd, Progress, Returned, RowSink, inner, large_object};
-use crate::bind::Names;
-use crate::catalog::sequence_of;
-use crate::expr::{CallContext, EvalContext};
-use crate::functions::set::Rows as Values;
-use crate::plan::{CallPlan, Plan};
-use crate::privilege::need::require_sequence;
-use crate::registry::Registry;
-use crate::resources::{RowStore, StoreReader};
-use crate::types::Datum;
-use crate::words::Privileges;
-use crate::{
-    Oid, Result, SqlError, SqlState, advice, commit_mark, functions, jobs, plpgsql, replication, saga,
-};
+use sql_bind::bind::Names;
+use sql_catalog::catalog::sequence_of;
+use sql_catalog::privilege::need::require_sequence;
+use sql_ddl::jobs;
+use sql_functions::set::Rows as Values;
+use sql_plan::expr::{CallContext, EvalContext};
+use sql_plan::plan::{CallPlan, Plan};
+use sql_runtime::access::instrument::Measured;
+use sql_runtime::access::{ExecContext, MayEnd, Progress, Returned, RowSink, inner, large_object};
+use sql_runtime::resources::{RowStore, StoreReader};
+use sql_syntax::words::Privileges;
+use sql_types::registry::Registry;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
+
+use crate::{advice, commit_mark, plpgsql, replication, saga};
 
 pub(super) async fn run(
     plan: &Plan,
@@ -59,7 +60,7 @@ pub(crate) async fn call_function(
         return Box::pin(inner::queried(query, cx)).await.map(all);
     }
     if function.emits_message() {
-        return Box::pin(crate::capture::emit_message(&args, cx)).await.map(one);
+        return Box::pin(sql_runtime::capture::emit_message(&args, cx)).await.map(one);
     }
     if function.folds_query() {
         return Box::pin(fold_query(&args, cx)).await.map(one);
@@ -105,7 +106,7 @@ pub(crate) async fn call_function(
     }
     if let Some(result) = function.constructor_of {
         let kernel =
-            Registry::get().range_constructor(&function.body).and_then(|own| functions::scalar(own.oid));
+            Registry::get().range_constructor(&function.body).and_then(|own| sql_functions::scalar(own.oid));
         let kernel = kernel.ok_or_else(|| SqlError::internal("a constructor without a kernel"))?;
         return kernel(&cx.call().kernel(&[], result), &args).map(one);
     }
@@ -134,7 +135,7 @@ async fn fold_query(args: &[Datum], cx: &mut ExecContext<'_>) -> Result<Datum> {
     let (query, table) = match args {
         _ if args.iter().any(Datum::is_null) => return Ok(Datum::Null),
         [query, Datum::Text(rules)] => {
-            return functions::rewrite_by_rules(query, &inner::queried(rules, cx).await?);
+            return sql_functions::rewrite_by_rules(query, &inner::queried(rules, cx).await?);
         }
         [Datum::Oid(table), ..] => {
             let names = Names { catalog: &catalog, session: cx.info };
@@ -147,10 +148,10 @@ async fn fold_query(args: &[Datum], cx: &mut ExecContext<'_>) -> Result<Datum> {
                 })?;
             (format!("SELECT * FROM {shown}"), Some(name.to_owned()))
         }
-        _ => (functions::args::text(&args[0])?.to_owned(), None),
+        _ => (sql_functions::args::text(&args[0])?.to_owned(), None),
     };
     let rows = inner::queried(&query, cx).await?;
-    functions::rows_to_xml(&cx.call().kernel(&[], Oid::XML), &rows, table.as_deref(), &args[1..])
+    sql_functions::rows_to_xml(&cx.call().kernel(&[], Oid::XML), &rows, table.as_deref(), &args[1..])
 }
 
 /// A dry run of the HTTP API refuses the functions whose changes a rollback does not undo.

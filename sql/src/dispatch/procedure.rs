@@ -1,12 +1,13 @@
 //! CALL.
 
+use sql_exec::query::{self, QueryState};
+use sql_plan::expr::{CallContext, EvalContext};
+use sql_plan::plan::{Plan, ProcedureArgs, ProcedurePlan};
+use sql_runtime::access::{AllRows, ExecContext, Progress, RowSink};
+use sql_types::Result;
+use sql_types::types::Datum;
+
 use super::function::call_function;
-use crate::Result;
-use crate::access::{AllRows, ExecContext, Progress, RowSink};
-use crate::exec::query::{self, QueryState};
-use crate::expr::{CallContext, EvalContext};
-use crate::plan::{Plan, ProcedureArgs, ProcedurePlan};
-use crate::types::Datum;
 
 pub(super) async fn run(
     plan: &Plan,

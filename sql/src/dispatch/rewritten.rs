@@ -1,14 +1,14 @@
 //! Runs the statements that rules have made of one.
 
 use super::start;
-use crate::access::{Discard, ExecContext, Progress, RowSink, StoreSink};
-use crate::exec::write::constraint::pin_table;
-use crate::exec::write::modifying_cte::PartsState;
-use crate::ir::OutputColumn;
-use crate::plan::{Plan, RewrittenPlan};
-use crate::resources::RowStore;
-use crate::types::Datum;
-use crate::{Result, SqlError, SqlState};
+use sql_catalog::ir::OutputColumn;
+use sql_exec::write::constraint::pin_table;
+use sql_exec::write::modifying_cte::PartsState;
+use sql_plan::plan::{Plan, RewrittenPlan};
+use sql_runtime::access::{Discard, ExecContext, Progress, RowSink, StoreSink};
+use sql_runtime::resources::RowStore;
+use sql_types::types::Datum;
+use sql_types::{Result, SqlError, SqlState};
 use txn::TableMode;
 
 /// All steps run in the first call; the rows of RETURNING or of a SELECT action then go out.

@@ -2,17 +2,18 @@
 
 use super::function::call_function;
 use super::{Execution, start};
-use crate::Result;
-use crate::access::{ExecContext, Progress, Returned, RowSink, Runner, Running, TxnHandle, Variables};
-use crate::cancel::CancelToken;
-use crate::error::Notice;
-use crate::functions::set::Rows as Values;
-use crate::info::SessionInfo;
-use crate::node::SqlNode;
-use crate::plan::{Plan, TriggerPlan};
-use crate::types::Datum;
-use crate::{Oid, SqlError, plpgsql};
+use crate::plpgsql;
 use futures::future::BoxFuture;
+use sql_catalog::cancel::CancelToken;
+use sql_functions::set::Rows as Values;
+use sql_plan::plan::{Plan, TriggerPlan};
+use sql_runtime::access::{ExecContext, Progress, Returned, RowSink, Runner, Running, TxnHandle, Variables};
+use sql_runtime::node::SqlNode;
+use sql_state::info::SessionInfo;
+use sql_types::Result;
+use sql_types::error::Notice;
+use sql_types::types::Datum;
+use sql_types::{Oid, SqlError};
 use std::sync::Arc;
 
 /// The context of a top-level statement.

@@ -4,13 +4,13 @@
 //! about indexes, array elements and ranges.
 
 use super::utility::analyze::may_analyze;
-use crate::access::ExecContext;
-use crate::catalog::{CatalogSnapshot, Column, Descriptor, TableDescriptor, key_kind};
-use crate::registry::Registry;
-use crate::statistics::{ColumnStatistics, TableStatistics, text_of};
-use crate::table::TableCodec;
-use crate::types::{Datum, TypeRef, compare};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::catalog::{CatalogSnapshot, Column, Descriptor, TableDescriptor, key_kind};
+use sql_catalog::statistics::{ColumnStatistics, TableStatistics, text_of};
+use sql_plan::table::TableCodec;
+use sql_runtime::access::ExecContext;
+use sql_types::registry::Registry;
+use sql_types::types::{Datum, TypeRef, compare};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::collections::HashMap;
 
 const RESTORE_RELATION: Oid = Oid(6362);
@@ -48,7 +48,7 @@ impl<'a> Arguments<'a> {
             let (name, ty) = (&**name, if *ty == Oid::UNKNOWN { Oid::TEXT } else { *ty });
             match PARAMETERS.iter().find(|(_, names)| names.split(' ').any(|known| known == name)) {
                 _ if value.is_null() => {}
-                Some((expected, _)) if crate::types::builtin_type_named(expected) == Some(ty) => {
+                Some((expected, _)) if sql_types::types::builtin_type_named(expected) == Some(ty) => {
                     given.values.insert(name, value);
                 }
                 Some((expected, _)) => {

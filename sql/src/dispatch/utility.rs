@@ -10,13 +10,13 @@ pub(crate) use analyze::vacuum;
 pub(crate) use constraints::set_constraints;
 pub(crate) use lock::lock_tables;
 
-use crate::access::ExecContext;
-use crate::bind::{self, BindContext, ParamTypes};
-use crate::catalog::{CatalogSnapshot, Descriptor};
-use crate::info::SessionInfo;
-use crate::privilege::member::{CHECKPOINT, has_privileges_of};
-use crate::syntax::SessionStatement;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_bind::bind::{self, BindContext, ParamTypes};
+use sql_catalog::catalog::{CatalogSnapshot, Descriptor};
+use sql_catalog::privilege::member::{CHECKPOINT, has_privileges_of};
+use sql_runtime::access::ExecContext;
+use sql_state::info::SessionInfo;
+use sql_syntax::SessionStatement;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 
 /// Runs one for a function; its command tag.

@@ -6,16 +6,16 @@ use super::proto::backup_request::Kind;
 use super::proto::leader_request::Kind as ToLeader;
 use super::wire::{self, Reply, replied, reply};
 use super::{proto, restore};
-use crate::node::SqlNode;
-use crate::shared::backups::{
-    BackupListing, BackupLocation, BackupRequest, BackupSnapshot, Backups, DatabaseScope, ProgressRow,
-    RestoreTarget, Schedule, ScheduleAction, ScheduleRow, Taken,
-};
-use crate::shared::peers::{Pending, block_on};
-use crate::{Oid, Result, SqlError};
 use futures::future::BoxFuture;
 use futures::{FutureExt, TryFutureExt};
 use prost::Message;
+use sql_runtime::node::SqlNode;
+use sql_state::shared::backups::{
+    BackupListing, BackupLocation, BackupRequest, BackupSnapshot, Backups, DatabaseScope, ProgressRow,
+    RestoreTarget, Schedule, ScheduleAction, ScheduleRow, Taken,
+};
+use sql_state::shared::peers::{Pending, block_on};
+use sql_types::{Oid, Result, SqlError};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;

@@ -7,24 +7,25 @@ use super::{
     Local, catalog, jobs, meta_leader, notifications, numbers, pending_rows, prepared, sessions, settings,
     statistics,
 };
-use crate::catalog::{Change, SequenceDescriptor};
-use crate::node::SqlNode;
-use crate::shared::activity::Activity;
-use crate::shared::admission::PoolStats;
-use crate::shared::backups::ScheduleAction;
-use crate::shared::jobs::Job;
-use crate::shared::peers::{AllNodes, MetaLeader, Pending, SessionJobs, block_on};
-use crate::shared::pending_rows::{PendingAnswer, PendingQuery};
-use crate::shared::stats::{CountersPart, CountersReset};
-use crate::shared::system::Alteration;
-use crate::shared::{
+use bytes::Bytes;
+use sql_catalog::catalog::{Change, SequenceDescriptor};
+use sql_catalog::statistics::{TableId, TableStatistics};
+use sql_catalog::txn_error;
+use sql_runtime::node::SqlNode;
+use sql_state::shared::activity::Activity;
+use sql_state::shared::admission::PoolStats;
+use sql_state::shared::backups::ScheduleAction;
+use sql_state::shared::jobs::Job;
+use sql_state::shared::peers::{AllNodes, MetaLeader, Pending, SessionJobs, block_on};
+use sql_state::shared::pending_rows::{PendingAnswer, PendingQuery};
+use sql_state::shared::stats::{CountersPart, CountersReset};
+use sql_state::shared::system::Alteration;
+use sql_state::shared::{
     ExportedSnapshot, Finisher, Notification, PreparedInfo, RunningXid, SequenceState, Sessions, Signal,
     StatsCounters, XidSnapshot, XidStatus,
 };
-use crate::statistics::{TableId, TableStatistics};
-use crate::words::Ending;
-use crate::{Oid, Result, SqlError, SqlState, txn_error};
-use bytes::Bytes;
+use sql_syntax::words::Ending;
+use sql_types::{Oid, Result, SqlError, SqlState};
 
 use futures::future::ready;
 use futures::{FutureExt, TryFutureExt};

@@ -6,14 +6,14 @@ use super::proto::gateway_request::Kind;
 use super::proto::leader_request::Kind as ToLeader;
 use super::wire::{self, Reply, replied, reply};
 use super::{Local, catalog, notifications, numbers, proto, sessions, settings, statistics};
-use crate::batch;
-use crate::node::{SqlNode, SqlOptions};
-use crate::resources::Engine;
-use crate::shared::Sessions;
-use crate::{Oid, Result, SqlError, txn_error};
 use bytes::Bytes;
 use cluster::rpc::{Channel, Handler, Service};
 use futures::future::BoxFuture;
+use sql_catalog::txn_error;
+use sql_runtime::node::{SqlNode, SqlOptions};
+use sql_runtime::resources::Engine;
+use sql_state::shared::Sessions;
+use sql_types::{Oid, Result, SqlError};
 use std::sync::Arc;
 use std::time::Duration;
 use storage::Ts;
@@ -63,7 +63,7 @@ async fn start(
     sessions: Arc<Sessions>,
 ) -> Result<Arc<SqlNode>> {
     let settings = leader.ask(ToLeader::Join(proto::Join { epoch: leader.db.epoch() })).await?;
-    let engine = Engine::new(&options.memory, batch::with_planner)?;
+    let engine = Engine::new(&options.memory, sql_batch::with_planner)?;
     let options = SqlOptions { backups: Some(Arc::new(RemoteBackups::new(leader.clone()))), ..options };
     let node = SqlNode::of_gateway(&leader.db, options, engine, Arc::new(leader.clone())).await?;
     settings::follow(&node, settings);
@@ -72,7 +72,7 @@ async fn start(
     channel.serve(Service::Sql, Arc::new(GatewayService { local, leader: leader.clone() }));
     // A commit that began before this epoch has not announced itself here.
     leader.ask::<()>(ToLeader::AwaitCatalog(proto::Empty {})).await?;
-    batch::columnar::start(&node)?;
+    sql_batch::columnar::start(&node)?;
     node.db.open().map_err(txn_error)?;
     tokio::spawn(report(node.clone(), leader));
     Ok(node)

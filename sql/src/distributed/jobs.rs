@@ -3,13 +3,14 @@
 
 use super::meta_leader::GatewayState;
 use super::proto;
-use crate::cancel::CancelReason;
-use crate::node::SqlNode;
-use crate::shared::jobs::{Driver, Job, Phase, Progress};
-use crate::shared::{JobRecord, SessionHandle, Sessions};
-use crate::{Result, SqlError, SqlState, jobs};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
+use sql_catalog::cancel::CancelReason;
+use sql_ddl::jobs;
+use sql_runtime::node::SqlNode;
+use sql_state::shared::jobs::{Driver, Job, Phase, Progress};
+use sql_state::shared::{JobRecord, SessionHandle, Sessions};
+use sql_types::{Result, SqlError, SqlState};
 use std::sync::Arc;
 use std::time::Duration;
 use txn::{Holders, LockSession};

@@ -8,13 +8,14 @@ use super::{
     Local, backups, catalog, jobs, notifications, numbers, pending_rows, prepared, proto, restore, sessions,
     settings, statistics,
 };
-use crate::node::SqlNode;
-use crate::shared::Sessions;
-use crate::{Result, SqlState, txn_error};
 use bytes::Bytes;
 use cluster::rpc::{Channel, Handler, Service};
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use sql_catalog::txn_error;
+use sql_runtime::node::SqlNode;
+use sql_state::shared::Sessions;
+use sql_types::{Result, SqlState};
 use std::sync::Arc;
 
 /// At the meta leader: serves the SQL layer of the gateway at the other end of a channel, until that closes.

@@ -6,11 +6,12 @@
 use super::proto::gateway_request::Kind as ToGateway;
 use super::proto::leader_request::Kind as ToLeader;
 use super::{Local, proto, wire};
-use crate::shared::peers::Pending;
-use crate::shared::{Notification, Sessions};
-use crate::{Result, txn_error};
 use cluster::rpc::{Call, Channel, Service};
 use futures::{FutureExt, TryFutureExt};
+use sql_catalog::txn_error;
+use sql_state::shared::peers::Pending;
+use sql_state::shared::{Notification, Sessions};
+use sql_types::Result;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use txn::{TxnDb, Uncancellable};

@@ -2,14 +2,14 @@
 
 use super::proto::gateway_request::Kind as ToGateway;
 use super::{proto, wire};
-use crate::catalog::{SequenceDescriptor, SequencePosition};
-use crate::node::SqlNode;
-use crate::shared::peers::Pending;
-use crate::shared::{ExportedSnapshot, SequenceState, XidSnapshot, XidStatus};
-use crate::syntax::Isolation;
-use crate::{Oid, Result, SqlError, SqlState};
 use cluster::rpc::Service;
 use futures::FutureExt;
+use sql_catalog::catalog::{SequenceDescriptor, SequencePosition};
+use sql_runtime::node::SqlNode;
+use sql_state::shared::peers::Pending;
+use sql_state::shared::{ExportedSnapshot, SequenceState, XidSnapshot, XidStatus};
+use sql_syntax::Isolation;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 use storage::Ts;
 

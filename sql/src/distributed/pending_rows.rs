@@ -1,12 +1,12 @@
 //! New rows under exclusion constraints, between a gateway and the meta leader (`shared::pending_rows`).
 
 use super::proto;
-use crate::node::SqlNode;
-use crate::shared::pending_rows::{PendingAnswer, PendingQuery, PendingRow, Published};
-use crate::types::{Datum, opaque};
-use crate::{Oid, Result};
 use bytes::Bytes;
 use parking_lot::Mutex;
+use sql_runtime::node::SqlNode;
+use sql_state::shared::pending_rows::{PendingAnswer, PendingQuery, PendingRow, Published};
+use sql_types::types::{Datum, opaque};
+use sql_types::{Oid, Result};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use txn::Key;

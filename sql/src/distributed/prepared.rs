@@ -3,10 +3,11 @@
 use super::client::LeaderClient;
 use super::proto::leader_request::Kind as ToLeader;
 use super::{proto, wire};
-use crate::node::SqlNode;
-use crate::shared::{Finisher, PreparedInfo, RunningXid};
-use crate::words::Ending;
-use crate::{Oid, Result, SqlState, txn_error};
+use sql_catalog::txn_error;
+use sql_runtime::node::SqlNode;
+use sql_state::shared::{Finisher, PreparedInfo, RunningXid};
+use sql_syntax::words::Ending;
+use sql_types::{Oid, Result, SqlState};
 use std::sync::Arc;
 use txn::Transaction;
 

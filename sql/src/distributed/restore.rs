@@ -4,15 +4,15 @@ use super::backups::{RemoteBackups, location, put_location, put_span, span};
 use super::meta_leader::GatewayState;
 use super::proto::backup_request::Kind;
 use super::{proto, wire};
-use crate::Result;
-use crate::error::Notice;
-use crate::shared::backups::{
-    BackupLocation, BackupSnapshot, Backups, DataSnapshot, RestoreTarget, SnapshotScan,
-};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
+use sql_state::shared::backups::{
+    BackupLocation, BackupSnapshot, Backups, DataSnapshot, RestoreTarget, SnapshotScan,
+};
+use sql_types::Result;
+use sql_types::error::Notice;
 use std::sync::Arc;
 use storage::Ts;
 use storage::engine::Span;
@@ -134,8 +134,8 @@ impl OpenBackups {
 }
 
 /// An earlier meta leader has opened the backup.
-fn not_open() -> crate::SqlError {
-    crate::txn_error(txn::Error::LeadershipLost)
+fn not_open() -> sql_types::SqlError {
+    sql_catalog::txn_error(txn::Error::LeadershipLost)
 }
 
 pub(super) async fn open(

@@ -1,11 +1,12 @@
 //! The sessions of all nodes: what they do, and signals to one of them.
 
+use sql_state::shared::activity::{Activity, BackendState};
+use sql_state::shared::admission::PoolStats;
+use sql_state::shared::{Peer, Sessions, Signal, WaitEvent};
+use sql_types::{Oid, Result};
+
 use super::proto::gateway_request::Kind as ToGateway;
 use super::{Local, proto, wire};
-use crate::shared::activity::{Activity, BackendState};
-use crate::shared::admission::PoolStats;
-use crate::shared::{Peer, Sessions, Signal, WaitEvent};
-use crate::{Oid, Result};
 
 pub(super) async fn list_all(local: Local) -> Result<proto::Sessions> {
     let others: Vec<proto::Sessions> =

@@ -2,9 +2,9 @@
 
 use super::proto::gateway_request::Kind as ToGateway;
 use super::{Local, proto, wire};
-use crate::Result;
-use crate::node::SqlNode;
-use crate::shared::system::{Alteration, SettingsCopy};
+use sql_runtime::node::SqlNode;
+use sql_state::shared::system::{Alteration, SettingsCopy};
+use sql_types::Result;
 use std::sync::Arc;
 
 pub(super) fn put_alteration(alteration: Alteration) -> proto::AlterSystem {

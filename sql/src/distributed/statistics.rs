@@ -6,11 +6,11 @@ use super::proto::gateway_request::Kind as ToGateway;
 use super::proto::leader_request::Kind as ToLeader;
 use super::proto::reset_counters::What;
 use super::{proto, wire};
-use crate::node::SqlNode;
-use crate::shared::stats::{CountersPart, CountersReset, RelationKind};
-use crate::statistics::{TableId, TableStatistics};
-use crate::{Oid, Result};
 use futures::future::BoxFuture;
+use sql_catalog::statistics::{TableId, TableStatistics};
+use sql_runtime::node::SqlNode;
+use sql_state::shared::stats::{CountersPart, CountersReset, RelationKind};
+use sql_types::{Oid, Result};
 use std::sync::Arc;
 use storage::Ts;
 

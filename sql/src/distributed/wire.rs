@@ -3,14 +3,15 @@
 use super::proto;
 use super::proto::gateway_request::Kind as ToGateway;
 use super::proto::leader_request::Kind as ToLeader;
-use crate::shared::backups::ScheduleAction;
-use crate::shared::peers::Pending;
-use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use bytes::Bytes;
 use cluster::rpc::{Call, Channel, Service};
 use futures::FutureExt;
 use futures::future::{BoxFuture, OptionFuture, join_all, ready};
 use prost::Message;
+use sql_catalog::txn_error;
+use sql_state::shared::backups::ScheduleAction;
+use sql_state::shared::peers::Pending;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
@@ -126,7 +127,7 @@ pub(super) fn put_error(error: &SqlError) -> proto::Error {
 pub(super) fn error(sent: proto::Error) -> SqlError {
     let proto::Error { code, message, detail, hint, schema, table, column, constraint, context } = sent;
     let plain = SqlError::new(SqlState::of_user(&code).unwrap_or(SqlState::INTERNAL_ERROR), message);
-    crate::error::Fields {
+    sql_types::error::Fields {
         detail,
         hint,
         schema,

@@ -1,7 +1,7 @@
 //! Measurements as EXPLAIN ANALYZE shows them: averages of a step's loops, with the time of its inputs.
 
-use crate::access::instrument::Measured;
-use crate::plan::explain::{Actual, Detail, Node, per_loop};
+use sql_plan::plan::explain::{Actual, Detail, Node, per_loop};
+use sql_runtime::access::instrument::Measured;
 
 const REMOVED: &str = "Rows Removed by Filter";
 

@@ -1,10 +1,10 @@
 //! EXPLAIN of CREATE TABLE AS, SELECT INTO and CREATE MATERIALIZED VIEW: the plan is that of their query.
 
-use crate::access::ExecContext;
-use crate::plan::{Plan, PlanKind};
-use crate::syntax::ddl::CreateTableAs;
-use crate::syntax::{Body, DdlStatement};
-use crate::{Result, SqlError, SqlState};
+use sql_plan::plan::{Plan, PlanKind};
+use sql_runtime::access::ExecContext;
+use sql_syntax::ddl::CreateTableAs;
+use sql_syntax::{Body, DdlStatement};
+use sql_types::{Result, SqlError, SqlState};
 
 /// The statement's name, if IF NOT EXISTS leaves it nothing to do; 42P07 where the relation's name is taken otherwise.
 pub(super) fn skipped(plan: &Plan, cx: &mut ExecContext<'_>) -> Result<Option<&'static str>> {

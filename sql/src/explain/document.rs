@@ -1,7 +1,7 @@
 //! The machine-readable formats: JSON, YAML, XML. A plan becomes an ordered document first.
 
-use crate::plan::explain::{Detail, Node, Options, Sample};
-use crate::syntax::ExplainFormat;
+use sql_plan::plan::explain::{Detail, Node, Options, Sample};
+use sql_syntax::ExplainFormat;
 use std::fmt::Write;
 use std::time::Duration;
 

@@ -1,10 +1,11 @@
 //! Runs the steps of FOLLOW (`plan::explain::follow`) up to the first that leaves no followed row.
 
+use sql_plan::plan::explain::{FollowStep, MAX_FOLLOWED};
+use sql_runtime::access::{ExecContext, RowSink};
+use sql_types::Result;
+use sql_types::types::Datum;
+
 use super::document::{Section, Value};
-use crate::Result;
-use crate::access::{ExecContext, RowSink};
-use crate::plan::explain::{FollowStep, MAX_FOLLOWED};
-use crate::types::Datum;
 
 #[derive(Default)]
 struct Followed(u64);

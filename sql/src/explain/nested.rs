@@ -1,20 +1,21 @@
 //! Plans of a nested loop (`plan::nested`) as steps: the reads inside each other, then groups, order and LIMIT.
 
+use sql_bind::bind::Names;
+use sql_catalog::catalog::virtual_table_by_oid;
+use sql_catalog::ir::{Expr, ExprKind, Query, SortKey};
+use sql_exec::row::nested::{Measurements, Stage};
+use sql_plan::plan::explain::{Actual, Detail, Estimate, Node, ROW_COST, Relation, per_loop};
+use sql_plan::plan::{CatalogRead, Cost, JoinStep, NestedQuery, NestedSource, NestedTable, StepKind};
+use sql_runtime::access::ExecContext;
+use sql_system::pgcatalog::query_expression;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result};
+
 use super::Explaining;
 use super::actual::{above, actual, measured};
 use super::outer_columns::name_outer_columns;
 use super::row::{limited, table};
 use super::sample;
-use crate::access::ExecContext;
-use crate::bind::Names;
-use crate::catalog::virtual_table_by_oid;
-use crate::exec::row::nested::{Measurements, Stage};
-use crate::ir::{Expr, ExprKind, Query, SortKey};
-use crate::pgcatalog::query_expression;
-use crate::plan::explain::{Actual, Detail, Estimate, Node, ROW_COST, Relation, per_loop};
-use crate::plan::{CatalogRead, Cost, JoinStep, NestedQuery, NestedSource, NestedTable, StepKind};
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result};
 
 /// What a row begins with, and what the steps have done.
 pub(super) type Run<'r> = (&'r [Datum], &'r Measurements);
@@ -247,7 +248,7 @@ fn sorted(keys: &[SortKey], presorted: usize, names: &Names<'_>, text: &dyn Fn(&
         };
         let under = key
             .collation()
-            .filter(|oid| *oid != crate::Oid::DEFAULT_COLLATION)
+            .filter(|oid| *oid != sql_types::Oid::DEFAULT_COLLATION)
             .and_then(|oid| names.collation_shown(oid));
         let under = under.map_or_else(String::new, |name| format!(" COLLATE {name}"));
         format!("{}{under}{path}", text(key.value()))

@@ -1,9 +1,9 @@
 //! In a nested loop, the columns of outer items are parameters behind the statement's own. EXPLAIN shows their names instead.
 
-use crate::bind::system_column_name;
-use crate::plan::explain::{Detail, Node};
-use crate::plan::{NestedQuery, NestedTable};
-use crate::quote::quote_identifier;
+use sql_bind::bind::system_column_name;
+use sql_plan::plan::explain::{Detail, Node};
+use sql_plan::plan::{NestedQuery, NestedTable};
+use sql_types::quote::quote_identifier;
 
 /// Names the columns of a query's items in the steps of its join, and in the queries below these.
 pub(super) fn name_outer_columns(node: &mut Node, query: &NestedQuery) {

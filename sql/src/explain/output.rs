@@ -1,8 +1,8 @@
 //! `Output` of EXPLAIN VERBOSE: at each step those of the query's values that the tables below it supply. Clients infer from it
 //! which columns an outer join may make null.
 
-use crate::ir::{Expr, ExprKind, Query};
-use crate::plan::explain::{Detail, Node};
+use sql_catalog::ir::{Expr, ExprKind, Query};
+use sql_plan::plan::explain::{Detail, Node};
 
 /// A value's text, and the aliases of what it reads.
 type Value<'q> = (String, Vec<&'q str>);

@@ -1,18 +1,19 @@
 //! A partition tree in the row executor's plans: the child tables that are read, under Append.
 
+use sql_catalog::ir::{FromEntry, Query};
+use sql_exec::row::nested::Stage;
+use sql_plan::expr::{CallContext, EvalContext};
+use sql_plan::plan::explain::Node;
+use sql_plan::plan::explain::append::{append, child_table_alias};
+use sql_plan::plan::{PartitionTreeRead, PartitionTreeSelect, Pruning};
+use sql_runtime::access::ExecContext;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError};
+
 use super::Explaining;
 use super::actual::{measured, summed};
 use super::nested::Run;
 use super::row::{limited_select, table};
-use crate::access::ExecContext;
-use crate::exec::row::nested::Stage;
-use crate::expr::{CallContext, EvalContext};
-use crate::ir::{FromEntry, Query};
-use crate::plan::explain::Node;
-use crate::plan::explain::append::{append, child_table_alias};
-use crate::plan::{PartitionTreeRead, PartitionTreeSelect, Pruning};
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError};
 
 pub(super) fn select(
     explain: &Explaining<'_>,

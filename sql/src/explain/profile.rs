@@ -1,14 +1,14 @@
 //! What triggers and functions have taken, and the steps of TRACE, as sections behind a plan.
 
 use super::document::{Section, Value};
-use crate::Oid;
-use crate::access::instrument::TriggerCalls;
-use crate::expr::CallContext;
-use crate::info::profiler::{Line, MAX_STEPS, Profile, Times, TraceStep};
-use crate::log::bounded_name;
-use crate::plan::explain::Options;
-use crate::types::TypeLookup;
-use crate::words::FunctionLanguage;
+use sql_plan::expr::CallContext;
+use sql_plan::plan::explain::Options;
+use sql_runtime::access::instrument::TriggerCalls;
+use sql_state::info::profiler::{Line, MAX_STEPS, Profile, Times, TraceStep};
+use sql_state::log::bounded_name;
+use sql_syntax::words::FunctionLanguage;
+use sql_types::Oid;
+use sql_types::types::TypeLookup;
 use std::time::Duration;
 
 fn millis(time: Duration) -> f64 {

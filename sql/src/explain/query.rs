@@ -1,17 +1,18 @@
 //! A query as it has run, or else as the executor shows it that would run it now.
 
+use sql_batch::{self as batch_exec, GivenRows};
+use sql_catalog::privilege::disclosure::Source;
+use sql_exec::query::{QueryRun, call_first};
+use sql_exec::row::nested::Measurements;
+use sql_plan::expr::{CallContext, EvalContext};
+use sql_plan::plan::explain::{Node, Options};
+use sql_plan::plan::{QueryPlan, RowPart, Sizes, mixed_plan};
+use sql_runtime::access::ExecContext;
+use sql_types::types::Datum;
+use sql_types::{Result, SqlError};
+
 use super::Explaining;
 use super::nested::nested;
-use crate::access::ExecContext;
-use crate::batch::{self as batch_exec, GivenRows};
-use crate::exec::query::{QueryRun, call_first};
-use crate::exec::row::nested::Measurements;
-use crate::expr::{CallContext, EvalContext};
-use crate::plan::explain::{Node, Options};
-use crate::plan::{QueryPlan, RowPart, Sizes, mixed_plan};
-use crate::privilege::disclosure::Source;
-use crate::types::Datum;
-use crate::{Result, SqlError};
 
 pub(super) async fn query(
     explain: &Explaining<'_>,

@@ -1,20 +1,21 @@
 //! The row executor's plans as steps: a read of one table with LIMIT above it, and changes.
 
-use super::Explaining;
-use super::actual::{measured, summed};
-use crate::access::ExecContext;
-use crate::access::instrument::Measured;
-use crate::catalog::schema_name;
-use crate::expr::{CallContext, Compiled, EvalContext};
-use crate::ir::{Expr, FromEntry, FromIndex, FromKind, Query};
-use crate::plan::explain::scan::width_of;
-use crate::plan::explain::{Estimate, Node, ROW_COST, Relation};
-use crate::plan::{
+use sql_catalog::catalog::schema_name;
+use sql_catalog::ir::{Expr, FromEntry, FromIndex, FromKind, Query};
+use sql_plan::expr::{CallContext, Compiled, EvalContext};
+use sql_plan::plan::explain::scan::width_of;
+use sql_plan::plan::explain::{Estimate, Node, ROW_COST, Relation};
+use sql_plan::plan::{
     AccessPath, InsertRows, ModifyAction, ModifyPlan, Reached, SelectPlan, Shown, TableRead, TargetRows,
     conjuncts_of, nearest_scan, reach_as, scan, table_size, with_values,
 };
-use crate::types::Datum;
-use crate::{Result, SqlError};
+use sql_runtime::access::ExecContext;
+use sql_runtime::access::instrument::Measured;
+use sql_types::types::Datum;
+use sql_types::{Result, SqlError};
+
+use super::Explaining;
+use super::actual::{measured, summed};
 
 pub(super) fn select(
     explain: &Explaining<'_>,

@@ -4,19 +4,19 @@ use super::document::{self, Section};
 use super::{
     Explaining, actual, creation, follow, output, partition_tree, profile, query, row as point, text,
 };
-use crate::access::instrument::Instrument;
-use crate::access::{Discard, ExecContext, Progress, RowSink, is_for_follower};
-use crate::bind::ParamTypes;
-use crate::exec::query::{QueryRun, query_planning};
-use crate::expr::{CallContext, EvalContext};
-use crate::ir::CteBody;
-use crate::pgcatalog::query_expression;
-use crate::plan::advice::hypothetical;
-use crate::plan::explain::{ExplainPlan, Node, Options};
-use crate::plan::{PartsPlan, Plan, PlanContext, PlanKind, begins_in_batch};
-use crate::syntax::{ExplainFormat, Statement};
-use crate::types::Datum;
-use crate::{Result, SqlError};
+use sql_bind::bind::ParamTypes;
+use sql_catalog::ir::CteBody;
+use sql_exec::query::{QueryRun, query_planning};
+use sql_plan::expr::{CallContext, EvalContext};
+use sql_plan::plan::advice::hypothetical;
+use sql_plan::plan::explain::{ExplainPlan, Node, Options};
+use sql_plan::plan::{PartsPlan, Plan, PlanContext, PlanKind, begins_in_batch};
+use sql_runtime::access::instrument::Instrument;
+use sql_runtime::access::{Discard, ExecContext, Progress, RowSink, is_for_follower};
+use sql_syntax::{ExplainFormat, Statement};
+use sql_system::pgcatalog::query_expression;
+use sql_types::types::Datum;
+use sql_types::{Result, SqlError};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 

@@ -1,13 +1,13 @@
 //! The rows that `EXPLAIN (ANALYZE, SAMPLE)` has kept, as text.
 
-use crate::Oid;
-use crate::access::ExecContext;
-use crate::ir::{FromColumn, FromEntry, Query};
-use crate::log::bounded_name;
-use crate::plan::explain::Sample;
-use crate::plan::{NestedQuery, NestedTable};
-use crate::privilege::disclosure::Source;
-use crate::types::Datum;
+use sql_catalog::ir::{FromColumn, FromEntry, Query};
+use sql_catalog::privilege::disclosure::Source;
+use sql_plan::plan::explain::Sample;
+use sql_plan::plan::{NestedQuery, NestedTable};
+use sql_runtime::access::ExecContext;
+use sql_state::log::bounded_name;
+use sql_types::Oid;
+use sql_types::types::Datum;
 
 /// A name, a place in the row and a type.
 type Column = (String, usize, Oid);

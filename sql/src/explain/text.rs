@@ -1,6 +1,6 @@
 //! The text format: one line a step, its details below, indented as PostgreSQL indents them.
 
-use crate::plan::explain::{Detail, Node, Options, Sample};
+use sql_plan::plan::explain::{Detail, Node, Options, Sample};
 
 pub(super) fn lines(root: &Node, options: &Options) -> Vec<String> {
     let mut out = vec![];

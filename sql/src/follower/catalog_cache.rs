@@ -1,9 +1,9 @@
 //! Catalog and statistics on a follower: read from its own engine when a statement names versions that it does not have.
 
-use crate::catalog::{CatalogSnapshot, CatalogStore};
-use crate::node::SqlNode;
-use crate::remote::{Origin, broken};
-use crate::{Oid, Result};
+use sql_catalog::catalog::{CatalogSnapshot, CatalogStore};
+use sql_runtime::node::SqlNode;
+use sql_runtime::remote::{Origin, broken};
+use sql_types::{Oid, Result};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use storage::Ts;

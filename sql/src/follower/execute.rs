@@ -3,17 +3,18 @@
 use super::reader::Shared;
 use super::request::Request;
 use super::wire::{self, Empty, Kind};
-use crate::access::{Progress, RowSink, TxnHandle};
-use crate::cancel::CancelToken;
-use crate::error::Notice;
-use crate::info::SessionInfo;
-use crate::info::effects::Effect;
-use crate::plan::{self, Plan, PlanContext};
-use crate::remote::{Reader, broken, encode_report, is_of_node};
-use crate::types::Datum;
-use crate::{Oid, Result, SqlState, dispatch, syntax};
+use crate::dispatch;
 use cluster::proto::follower::{self as proto, Context};
 use rustc_hash::FxHashMap;
+use sql_catalog::cancel::CancelToken;
+use sql_plan::plan::{self, Plan, PlanContext};
+use sql_runtime::access::{Progress, RowSink, TxnHandle};
+use sql_runtime::remote::{Reader, broken, encode_report, is_of_node};
+use sql_state::info::SessionInfo;
+use sql_state::info::effects::Effect;
+use sql_types::error::Notice;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlState};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use storage::Ts;
@@ -116,7 +117,7 @@ impl StreamCache {
         if let Some(known) = self.plans.get(&key).filter(|known| is_good(known)) {
             return Ok(known.clone());
         }
-        let statement = syntax::parse(&request.text)?.pop().ok_or_else(|| broken("an empty query"))?;
+        let statement = sql_syntax::parse(&request.text)?.pop().ok_or_else(|| broken("an empty query"))?;
         let cx = PlanContext { catalog: info.catalog.clone(), info: info.clone() };
         let plan = plan::prepare(&cx, &statement, &request.params)?;
         if !is_good(&plan) {

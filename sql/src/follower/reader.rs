@@ -4,16 +4,16 @@ use super::catalog_cache::FollowerCatalogCache;
 use super::execute::{Ended, QueryExecution, StreamCache};
 use super::request::Request;
 use super::wire::{self, Empty, Inbox, Kind};
-use crate::batch;
-use crate::cancel::{CancelReason, CancelToken};
-use crate::node::{SqlNode, SqlOptions};
-use crate::remote::{Origin, Reader, broken, closed_timestamp};
-use crate::resources::Engine;
-use crate::shared::Stream;
-use crate::{Result, txn_error};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
+use sql_catalog::cancel::{CancelReason, CancelToken};
+use sql_catalog::txn_error;
+use sql_runtime::node::{SqlNode, SqlOptions};
+use sql_runtime::remote::{Origin, Reader, broken, closed_timestamp};
+use sql_runtime::resources::Engine;
+use sql_state::shared::Stream;
+use sql_types::Result;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -164,7 +164,7 @@ impl QueryServer {
             Started::Node(node) => Ok(node.clone()),
             Started::Stopped => Err(broken("the follower stops")),
             Started::NotYet => {
-                let engine = Engine::new(&self.options.memory, batch::with_planner)?;
+                let engine = Engine::new(&self.options.memory, sql_batch::with_planner)?;
                 let node = SqlNode::of_replica(self.shared.replica.db(), self.options.clone(), engine);
                 *started = Started::Node(node.clone());
                 Ok(node)

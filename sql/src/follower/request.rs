@@ -1,11 +1,11 @@
 //! A statement for a follower, with its origin.
 
 use super::wire;
-use crate::remote::{Origin, broken};
-use crate::types::Datum;
-use crate::{Oid, Result};
 use bytes::Bytes;
 use cluster::proto::follower::Query;
+use sql_runtime::remote::{Origin, broken};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result};
 
 pub(super) struct Request {
     pub(super) origin: Origin,

@@ -2,20 +2,23 @@
 
 use super::request::Request;
 use super::wire::{self, Inbox, Kind};
-use crate::access::{ExecContext, Progress, RowSink};
-use crate::catalog::TableDescriptor;
-use crate::error::Notice;
-use crate::info::identity::Modes;
-use crate::node::{ClosedSnapshot, FollowerConnection, SqlNode};
-use crate::plan::Plan;
-use crate::remote::{Origin, broken, context_of, decode_report, snapshot_of, transaction_of, with_catalog};
-use crate::settings::Named;
-use crate::syntax::Statement;
-use crate::types::Datum;
-use crate::words::TableMethod;
-use crate::{Result, SqlError, SqlState, txn_error};
 use bytes::Bytes;
 use parking_lot::Mutex;
+use sql_catalog::catalog::TableDescriptor;
+use sql_catalog::settings::Named;
+use sql_catalog::txn_error;
+use sql_plan::plan::Plan;
+use sql_runtime::access::{ExecContext, Progress, RowSink};
+use sql_runtime::node::{ClosedSnapshot, FollowerConnection, SqlNode};
+use sql_runtime::remote::{
+    Origin, broken, context_of, decode_report, snapshot_of, transaction_of, with_catalog,
+};
+use sql_state::info::identity::Modes;
+use sql_syntax::Statement;
+use sql_syntax::words::TableMethod;
+use sql_types::error::Notice;
+use sql_types::types::Datum;
+use sql_types::{Result, SqlError, SqlState};
 use std::sync::Arc;
 use std::time::Duration;
 use storage::Ts;

@@ -5,12 +5,12 @@
 //!
 //! Values are opaque to the schema. Each is its length (u32 BE) and its bytes as `types::opaque` has them.
 
-use crate::Result;
-use crate::remote::broken;
-use crate::types::{Datum, opaque};
 use bytes::{Buf, Bytes, BytesMut};
 use cluster::proto::follower::Response;
 use prost::Message;
+use sql_runtime::remote::broken;
+use sql_types::Result;
+use sql_types::types::{Datum, opaque};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::time::timeout;

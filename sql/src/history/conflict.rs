@@ -1,15 +1,16 @@
 //! A row of `pg_conflicts`. The table and the key are named at once, because the table may be gone when someone looks.
 
 use super::record;
-use crate::bind::Names;
-use crate::catalog::{CatalogSnapshot, Descriptor, TableDescriptor};
-use crate::info::SessionInfo;
-use crate::node::SqlNode;
-use crate::shared::activity::Activity;
-use crate::syntax::secrets::shown_text;
-use crate::table::TableCodec;
-use crate::{Oid, log};
 use cluster::proto::history::{self as proto, Record, record::Body};
+use sql_bind::bind::Names;
+use sql_catalog::catalog::{CatalogSnapshot, Descriptor, TableDescriptor};
+use sql_plan::table::TableCodec;
+use sql_runtime::node::SqlNode;
+use sql_state::info::SessionInfo;
+use sql_state::log;
+use sql_state::shared::activity::Activity;
+use sql_syntax::secrets::shown_text;
+use sql_types::Oid;
 use storage::key::split_table_prefix;
 use txn::LockObject;
 
@@ -69,6 +70,6 @@ fn described(key: &[u8], catalog: &CatalogSnapshot) -> (Option<Oid>, Option<Stri
 fn values(table: &TableDescriptor, number: u32, key: &[u8], catalog: &CatalogSnapshot) -> Option<String> {
     let index = catalog.indexes_of(table.oid).find(|index| index.number == number)?.oid;
     let values = TableCodec::of(catalog, table.oid).ok()?.values_of_key(index, key, catalog).ok()?;
-    let columns = crate::pgcatalog::index_columns(catalog, &SessionInfo::neutral(), index);
+    let columns = sql_system::pgcatalog::index_columns(catalog, &SessionInfo::neutral(), index);
     Some(format!("({columns})=({})", log::bounded_name(&values)))
 }

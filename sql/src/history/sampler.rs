@@ -2,12 +2,12 @@
 
 use super::conflict::Conflict;
 use super::record;
-use crate::node::SqlNode;
-use crate::shared::activity::{Activity, BackendState};
-use crate::shared::{SessionHandle, Sessions};
-use crate::syntax::secrets::shown_text;
-use crate::types::now;
 use cluster::proto::history::{self as proto, Record, record::Body};
+use sql_runtime::node::SqlNode;
+use sql_state::shared::activity::{Activity, BackendState};
+use sql_state::shared::{SessionHandle, Sessions};
+use sql_syntax::secrets::shown_text;
+use sql_types::types::now;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,14 +1,14 @@
 //! Transactions that end inside a body.
 
-use crate::access::{ExecContext, MayEnd};
-use crate::exec::write::check_waiting;
-use crate::info::SessionInfo;
-use crate::info::effects::Effect;
-use crate::node::Sagas;
-use crate::shared::Notification;
-use crate::words::Ending;
-use crate::{Result, SqlError, SqlState};
 use rustc_hash::FxHashSet;
+use sql_exec::write::check_waiting;
+use sql_runtime::access::{ExecContext, MayEnd};
+use sql_runtime::node::Sagas;
+use sql_state::info::SessionInfo;
+use sql_state::info::effects::Effect;
+use sql_state::shared::Notification;
+use sql_syntax::words::Ending;
+use sql_types::{Result, SqlError, SqlState};
 use std::collections::BTreeSet;
 
 /// COMMIT or ROLLBACK in a body: the transaction ends, and the next one begins.
@@ -27,7 +27,7 @@ pub(crate) async fn end_transaction(cx: &mut ExecContext<'_>, ending: Ending) ->
     if ending == Ending::Commit {
         check_waiting(cx, true).await?;
         if cx.info.temporary_schema(cx.txn.catalog().snapshot()).is_some() {
-            crate::ddl::at_commit(cx).await?;
+            sql_ddl::ddl::at_commit(cx).await?;
         }
     }
     cx.info.objects.close_since(0);

@@ -7,18 +7,18 @@
 mod cursors;
 mod statements;
 
-use crate::access::newest::Restart;
-use crate::access::{Caller, Cursor, ExecContext, MayEnd, Returned, Savepoint};
-use crate::catalog::{CatalogSnapshot, FunctionDescriptor};
-use crate::expr::CallContext;
-use crate::expr::routine::{Calls, Env, Machine, Routine, Stop, shown_place};
-use crate::info::SessionInfo;
-use crate::info::effects::EffectsMark;
-use crate::privilege::member::is_superuser;
-use crate::resources::RowStore;
-use crate::syntax::plpgsql::program::{Command, Op, QuerySource, ReturnKind, Target};
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError};
+use sql_catalog::catalog::{CatalogSnapshot, FunctionDescriptor};
+use sql_catalog::privilege::member::is_superuser;
+use sql_plan::expr::CallContext;
+use sql_plan::expr::routine::{Calls, Env, Machine, Routine, Stop, shown_place};
+use sql_runtime::access::newest::Restart;
+use sql_runtime::access::{Caller, Cursor, ExecContext, MayEnd, Returned, Savepoint};
+use sql_runtime::resources::RowStore;
+use sql_state::info::SessionInfo;
+use sql_state::info::effects::EffectsMark;
+use sql_syntax::plpgsql::program::{Command, Op, QuerySource, ReturnKind, Target};
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError};
 use std::sync::Arc;
 
 /// A body with what it is bound to.

@@ -1,10 +1,10 @@
 //! The function of a trigger, with the variables that it is given.
 
 use super::{Body, call};
-use crate::access::{ExecContext, Record, Returned, Variables};
-use crate::expr::routine::{Typed, shape_of};
-use crate::types::{Datum, RowShape};
-use crate::{Oid, Result, SqlError};
+use sql_plan::expr::routine::{Typed, shape_of};
+use sql_runtime::access::{ExecContext, Record, Returned, Variables};
+use sql_types::types::{Datum, RowShape};
+use sql_types::{Oid, Result, SqlError};
 use std::sync::Arc;
 
 pub(crate) async fn fire(function: Oid, variables: Variables, cx: &mut ExecContext<'_>) -> Result<Returned> {

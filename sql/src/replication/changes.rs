@@ -4,16 +4,16 @@ use super::functions::{has_enough, texts, wrong_arguments};
 use super::output::invalid;
 use super::slot::{AcquiredSlot, current_lsn};
 use super::stream::{ChangeStream, Event, EventKind};
-use crate::access::ExecContext;
-use crate::capture::{Decoded, Relation, RelationColumn, RowEvent, Selection};
-use crate::expr::CallContext;
-use crate::expr::routine::shape_of;
-use crate::node::slots::Plugin;
-use crate::resources::RowStore;
-use crate::shared::backup_values::{duration_of, time_of};
-use crate::types::money::lsn;
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_plan::expr::CallContext;
+use sql_plan::expr::routine::shape_of;
+use sql_runtime::access::ExecContext;
+use sql_runtime::capture::{Decoded, Relation, RelationColumn, RowEvent, Selection};
+use sql_runtime::node::slots::Plugin;
+use sql_runtime::resources::RowStore;
+use sql_state::shared::backup_values::{duration_of, time_of};
+use sql_types::types::money::lsn;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use tokio::time::{Instant, timeout};
 use txn::Lsn;
 
@@ -133,6 +133,6 @@ fn record(event: &Event<'_>, operation: &str, relation: Option<&Relation>, old: 
 
 fn to_jsonb(fields: Vec<(&str, TypeRef, Datum)>, call: &CallContext<'_>) -> Result<Datum> {
     let shape = shape_of(fields.iter().map(|field| (field.0, field.1)));
-    let kernel = crate::functions::scalar(TO_JSONB).expect("to_jsonb is built in");
+    let kernel = sql_functions::scalar(TO_JSONB).expect("to_jsonb is built in");
     kernel(&call.kernel(&[Oid::RECORD], Oid::JSONB), &[shape.row(fields.into_iter().map(|field| field.2))])
 }

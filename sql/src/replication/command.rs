@@ -2,8 +2,8 @@
 
 use super::output::{PluginOption, boolean, invalid, reject_repeated};
 use super::slot::{NewSlot, no_two_phase};
-use crate::node::slots::{Persistence, Plugin};
-use crate::{Result, SqlError, SqlState};
+use sql_runtime::node::slots::{Persistence, Plugin};
+use sql_types::{Result, SqlError, SqlState};
 use txn::Lsn;
 
 const UNSUPPORTED: [&str; 5] =

@@ -3,12 +3,12 @@
 use super::pgoutput::Pgoutput;
 use super::stream::Event;
 use super::wal2json::Wal2json;
-use crate::bind::Names;
-use crate::capture::Selection;
-use crate::info::SessionInfo;
-use crate::node::slots::Plugin;
-use crate::registry::Registry;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_bind::bind::Names;
+use sql_runtime::capture::Selection;
+use sql_runtime::node::slots::Plugin;
+use sql_state::info::SessionInfo;
+use sql_types::registry::Registry;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use txn::Lsn;
 
 /// An option's name, and its value if it has one.
@@ -36,7 +36,7 @@ pub(super) fn start(plugin: Plugin, options: &[PluginOption]) -> Result<Box<dyn 
 
 /// An option without a value is true.
 pub(super) fn boolean((name, value): &PluginOption) -> Result<bool> {
-    let parsed = value.as_deref().map_or(Some(true), crate::settings::boolean);
+    let parsed = value.as_deref().map_or(Some(true), sql_catalog::settings::boolean);
     parsed.ok_or_else(|| SqlError::new(SqlState::SYNTAX_ERROR, format!("{name} requires a Boolean value")))
 }
 

@@ -4,18 +4,18 @@
 use super::output::{Message, OutputPlugin, PluginOption, boolean, invalid, reject_repeated, type_name};
 use super::slot::no_two_phase;
 use super::stream::{Event, EventKind};
-use crate::bind::Names;
-use crate::capture::{Decoded, Relation, RowEvent, Selection};
-use crate::expr::CallContext;
-use crate::info::SessionInfo;
-use crate::registry::Registry;
-use crate::settings::split_identifiers;
-use crate::shared::backup_values::micros_of;
-use crate::types::Datum;
-use crate::words::ReplicaIdentity;
-use crate::{Oid, Result, SqlError, SqlState};
 use bytes::BufMut;
 use rustc_hash::FxHashMap;
+use sql_bind::bind::Names;
+use sql_catalog::settings::split_identifiers;
+use sql_plan::expr::CallContext;
+use sql_runtime::capture::{Decoded, Relation, RowEvent, Selection};
+use sql_state::info::SessionInfo;
+use sql_state::shared::backup_values::micros_of;
+use sql_syntax::words::ReplicaIdentity;
+use sql_types::registry::Registry;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 use txn::Lsn;
 
@@ -239,7 +239,7 @@ impl Writer<'_> {
             if is_binary {
                 io.send_checked(column.base.oid, value, data)?;
             } else {
-                let _memory = crate::memory::reserve_nested_output(value)?;
+                let _memory = sql_types::memory::reserve_nested_output(value)?;
                 io.output(column.base.oid, value, data);
                 self.info.format.client_encoding.encode_tail(data, start)?;
             }

@@ -2,10 +2,12 @@
 //! stops the capture that no slot needs.
 
 use super::slot::{adjust_capture, current_lsn, has_ended, needed_capture};
-use crate::catalog::Capture;
-use crate::node::SqlNode;
-use crate::node::slots::{Invalidation, Slot, SlotUsage};
-use crate::{Result, capture, txn_error};
+use sql_catalog::catalog::Capture;
+use sql_catalog::txn_error;
+use sql_runtime::capture;
+use sql_runtime::node::SqlNode;
+use sql_runtime::node::slots::{Invalidation, Slot, SlotUsage};
+use sql_types::Result;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};

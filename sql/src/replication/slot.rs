@@ -1,11 +1,13 @@
 //! Creates, acquires, advances and drops slots. A rollback undoes none of that.
 
-use crate::catalog::feature::CHANGE_LOG;
-use crate::catalog::{Capture, CatalogSnapshot};
-use crate::info::SessionInfo;
-use crate::node::SqlNode;
-use crate::node::slots::{Persistence, Plugin, Slot};
-use crate::{Oid, Result, SqlError, SqlState, capture, txn_error};
+use sql_catalog::catalog::feature::CHANGE_LOG;
+use sql_catalog::catalog::{Capture, CatalogSnapshot};
+use sql_catalog::txn_error;
+use sql_runtime::capture;
+use sql_runtime::node::SqlNode;
+use sql_runtime::node::slots::{Persistence, Plugin, Slot};
+use sql_state::info::SessionInfo;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 use std::time::Duration;
 use txn::{LockScope, LockSession, LockedThing, Lsn, TableMode, WaitPolicy};

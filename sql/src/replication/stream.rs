@@ -1,10 +1,11 @@
 //! The decoded changes after a slot's position, in the order of their commits.
 
 use super::slot::AcquiredSlot;
-use crate::capture::{Decoded, Decoder, Origin, Selection};
-use crate::catalog::CatalogSnapshot;
-use crate::node::slots::{SenderStatus, Slot};
-use crate::{Result, SqlError, txn_error};
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::txn_error;
+use sql_runtime::capture::{Decoded, Decoder, Origin, Selection};
+use sql_runtime::node::slots::{SenderStatus, Slot};
+use sql_types::{Result, SqlError};
 use std::collections::VecDeque;
 use std::mem::take;
 use txn::{ChangeEvent, ChangeReader, LoggedCommit, Lsn};

@@ -10,10 +10,10 @@ mod values;
 
 use super::output::{Message, OutputPlugin, PluginOption};
 use super::stream::{Event, EventKind};
-use crate::Result;
-use crate::capture::Selection;
-use crate::info::SessionInfo;
 use options::{Format, Options};
+use sql_runtime::capture::Selection;
+use sql_state::info::SessionInfo;
+use sql_types::Result;
 use values::Printer;
 
 pub(super) struct Wal2json {

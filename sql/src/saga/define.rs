@@ -3,14 +3,15 @@
 use super::definition::{Column, Definition, NameScope, Statement, Types, call_columns, statement, steps_of};
 use super::machine::{Retry, StepKind};
 use super::store::{Fields, ensure, int4, oid, run_query, text};
-use crate::access::ExecContext;
-use crate::catalog::schema_name;
-use crate::plan::prepare::resolve_type;
-use crate::plan::{Plans, plan_inner};
-use crate::syntax::ddl::{CreateSaga, SagaStep, Work};
-use crate::syntax::{self, Body, Isolation};
-use crate::{Oid, Result, SqlError, SqlState, ddl};
 use futures::future::BoxFuture;
+use sql_catalog::catalog::schema_name;
+use sql_ddl::ddl;
+use sql_plan::plan::prepare::resolve_type;
+use sql_plan::plan::{Plans, plan_inner};
+use sql_runtime::access::ExecContext;
+use sql_syntax::ddl::{CreateSaga, SagaStep, Work};
+use sql_syntax::{Body, Isolation};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::collections::HashSet;
 use std::fmt::Write;
 use std::sync::Arc;
@@ -94,7 +95,7 @@ fn columns(step: &SagaStep, sight: &NameScope<'_>, cx: &ExecContext<'_>) -> Resu
 
 /// The columns that a statement returns.
 fn given(statement: &Statement, cx: &ExecContext<'_>) -> Result<Vec<Column>> {
-    match &syntax::parse(&statement.text)?[..] {
+    match &sql_syntax::parse(&statement.text)?[..] {
         [only] if matches!(only.body, Body::Bindable(_)) => {}
         _ => {
             let message = "a step of a saga is one SELECT, INSERT, UPDATE, DELETE, MERGE or CALL";

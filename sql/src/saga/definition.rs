@@ -5,13 +5,13 @@
 //! values as they were written, even if the tables change.
 
 use super::machine::{Direction, Retry, Shape, StepKind, StepShape, Task};
-use crate::bind::ParamTypes;
-use crate::plan::Plans;
-use crate::syntax::ddl::{CreateSaga, Retry as Declared, SagaStep, Work};
-use crate::syntax::lexer::{end_of, offset_of, tokens_with_names};
-use crate::syntax::{self, Body, DdlStatement, Fragment, Isolation};
-use crate::{Oid, Result, SqlError, SqlState};
 use serde::{Deserialize, Serialize};
+use sql_bind::bind::ParamTypes;
+use sql_plan::plan::Plans;
+use sql_syntax::ddl::{CreateSaga, Retry as Declared, SagaStep, Work};
+use sql_syntax::lexer::{end_of, offset_of, tokens_with_names};
+use sql_syntax::{Body, DdlStatement, Fragment, Isolation};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::tokenizer::Token;
 use std::time::Duration;
 
@@ -86,7 +86,7 @@ impl Definition {
         let damaged =
             |what: String| SqlError::new(SqlState::DATA_CORRUPTED, format!("saga definition: {what}"));
         let types: Types = serde_json::from_str(types).map_err(|error| damaged(error.to_string()))?;
-        let parsed = syntax::parse(source)?.pop().map(|statement| statement.body);
+        let parsed = sql_syntax::parse(source)?.pop().map(|statement| statement.body);
         let Some(Body::OwnDdl(parsed)) = parsed else { return Err(damaged("no CREATE SAGA".into())) };
         let DdlStatement::CreateSaga(create) = *parsed else { return Err(damaged("no CREATE SAGA".into())) };
         let declared = steps_of(&create);

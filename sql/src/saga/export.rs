@@ -1,16 +1,17 @@
 //! `saga_export`: definitions as an SQL script. `pg_dump` knows no sagas.
 
+use sql_bind::bind::Names;
+use sql_catalog::catalog::sagas::is_upgraded;
+use sql_catalog::catalog::{AclItem, SagaDescriptor};
+use sql_catalog::privilege::member::{READ_ALL_DATA, has_privileges_of};
+use sql_runtime::access::ExecContext;
+use sql_state::info::SessionInfo;
+use sql_types::quote::{quote_identifier, quote_literal};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::definition::Definition;
 use super::functions::current;
-use crate::access::ExecContext;
-use crate::bind::Names;
-use crate::catalog::sagas::is_upgraded;
-use crate::catalog::{AclItem, SagaDescriptor};
-use crate::info::SessionInfo;
-use crate::privilege::member::{READ_ALL_DATA, has_privileges_of};
-use crate::quote::{quote_identifier, quote_literal};
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState};
 
 /// The script for one saga, or for all if `name` is null. Steps may hold secrets: 42501 unless the caller owns every one
 /// of them or may read all data.

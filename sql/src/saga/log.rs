@@ -4,9 +4,9 @@ use super::drive::Report;
 use super::machine::{Direction, Entry, Log, Phase, SagaState, Task, Timestamp};
 use super::store::{Fields, boolean, int4, int8, run_query, text, timestamp};
 use super::values::StepResult;
-use crate::access::ExecContext;
-use crate::{Result, SqlError, SqlState};
 use serde_json::Value;
+use sql_runtime::access::ExecContext;
+use sql_types::{Result, SqlError, SqlState};
 
 const PHASES: [(&str, Phase); 5] = [
     ("calling", Phase::Calling),
@@ -25,7 +25,7 @@ pub(crate) struct Claim {
 }
 
 impl Claim {
-    fn params(&self) -> [(crate::Oid, crate::types::Datum); 3] {
+    fn params(&self) -> [(sql_types::Oid, sql_types::types::Datum); 3] {
         [int8(Some(self.saga)), int8(Some(self.owner)), int4(self.revision)]
     }
 }
@@ -35,7 +35,7 @@ pub(crate) struct Record {
     pub(crate) definition: i64,
     pub(crate) token: String,
     pub(crate) args: Vec<Value>,
-    pub(crate) role: crate::Oid,
+    pub(crate) role: sql_types::Oid,
     pub(crate) revision: i32,
     pub(super) state: SagaState,
     pub(super) deadline: Option<Timestamp>,
@@ -84,7 +84,7 @@ pub(crate) async fn read_saga(saga: i64, owner: i64, cx: &mut ExecContext<'_>) -
     };
     let mut row = Fields::of(row);
     let (definition, token, args) = (row.required_number()?, row.required_text()?, row.required_text()?);
-    let (role, revision) = (crate::Oid(row.required_number()?), row.required_number()?);
+    let (role, revision) = (sql_types::Oid(row.required_number()?), row.required_number()?);
     let state = state_named(&row.required_text()?, row.is_true())?;
     let args = serde_json::from_str(&args).map_err(damaged)?;
     Ok(Some(Record { definition, token, args, role, revision, state, deadline: row.number() }))

@@ -14,13 +14,14 @@
 //!
 //! Values are stored as text (`args`: an array; `result`: an object by column), read by the types that the definition keeps.
 
-use crate::access::{ExecContext, StatementResult, run_inner};
-use crate::bind::ParamTypes;
-use crate::catalog::sagas::SAGA_SCHEMA;
-use crate::plan::Plans;
-use crate::syntax::Fragment;
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState, ddl};
+use sql_bind::bind::ParamTypes;
+use sql_catalog::catalog::sagas::SAGA_SCHEMA;
+use sql_ddl::ddl;
+use sql_plan::plan::Plans;
+use sql_runtime::access::{ExecContext, StatementResult, run_inner};
+use sql_syntax::Fragment;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
 
 /// The access method of the tables that say `USING queue` below: their rows change with every step, or come and go. Tables
 /// that a database has stay as they are.

@@ -6,11 +6,12 @@
 
 use super::functions::Statements;
 use super::store::{Fields, SAGAS_VIEW, VISIBLE_SAGAS_VIEW, define_all, run_query};
-use crate::access::{ExecContext, Steps};
-use crate::catalog::feature::SAGA_OBJECTS;
-use crate::catalog::sagas::{is_protected, is_upgraded};
-use crate::{Oid, Result, SqlError, SqlState, ddl};
 use futures::future::BoxFuture;
+use sql_catalog::catalog::feature::SAGA_OBJECTS;
+use sql_catalog::catalog::sagas::{is_protected, is_upgraded};
+use sql_ddl::ddl;
+use sql_runtime::access::{ExecContext, Steps};
+use sql_types::{Oid, Result, SqlError, SqlState};
 
 pub(super) const OLD_STATEMENTS: Statements = Statements {
     current: "SELECT id FROM pg_saga.definition WHERE name = $1 AND is_current",

@@ -1,13 +1,13 @@
 //! Values of sagas as text, in one format whatever the settings of a session are.
 
 use super::definition::{Column, Definition, Reference, Statement};
-use crate::catalog::CatalogSnapshot;
-use crate::expr::CallContext;
-use crate::info::SessionInfo;
-use crate::types::format::OutputFormat;
-use crate::types::{Datum, Io, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
 use serde_json::{Map, Value};
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_plan::expr::CallContext;
+use sql_state::info::SessionInfo;
+use sql_types::types::format::OutputFormat;
+use sql_types::types::{Datum, Io, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
 
 /// A step's result, by column.
 pub(crate) type StepResult = Map<String, Value>;
@@ -65,7 +65,7 @@ impl<'a> Values<'a> {
         }
         let mut all = vec![];
         for ((from, value), (_, to)) in fields.iter().zip(params) {
-            let _memory = crate::memory::reserve_nested_output(value)?;
+            let _memory = sql_types::memory::reserve_nested_output(value)?;
             let value = self.read(*to, Some(&self.written(*from, value)))?;
             all.push(self.written(*to, &value));
         }

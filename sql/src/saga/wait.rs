@@ -1,13 +1,14 @@
 //! `saga_wait`. It polls the saga's newest row, so it works at every isolation level and wherever the saga runs.
 
 use super::store::Fields;
-use crate::access::ExecContext;
-use crate::access::out_of_line::latest_row;
-use crate::catalog::sagas::SAGA_SCHEMA;
-use crate::privilege::member::has_privileges_of;
-use crate::table::{TableCodec, is_out_of_line};
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState, txn_error};
+use sql_catalog::catalog::sagas::SAGA_SCHEMA;
+use sql_catalog::privilege::member::has_privileges_of;
+use sql_catalog::txn_error;
+use sql_plan::table::{TableCodec, is_out_of_line};
+use sql_runtime::access::ExecContext;
+use sql_runtime::access::out_of_line::latest_row;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::time::Duration;
 use tokio::time::Instant;
 use txn::LatestSource;

@@ -2,22 +2,22 @@
 //! server's HTTP client.
 
 use super::Runner;
-use crate::access::{ExecContext, run_inner};
-use crate::info::{RunningStep, SessionInfo};
-use crate::privilege::object::require_schema;
 use crate::saga::call::{CallError, Request, Response};
 use crate::saga::definition::{Definition, Statement};
 use crate::saga::drive::{Lost, Report, SagaEnv, StepError};
 use crate::saga::log::{self, Claim, Line, Record, Steps};
 use crate::saga::machine::{Direction, Entry, Failure, Log, SagaState, StepKind, Task, Timestamp};
 use crate::saga::values::{StepResult, Values};
-use crate::syntax::Isolation;
-use crate::types::now;
-use crate::words::Privileges;
-use crate::{Oid, Result, SqlError, SqlState};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
+use sql_catalog::privilege::object::require_schema;
+use sql_runtime::access::{ExecContext, run_inner};
+use sql_state::info::{RunningStep, SessionInfo};
+use sql_syntax::Isolation;
+use sql_syntax::words::Privileges;
+use sql_types::types::now;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -135,7 +135,7 @@ impl DatabaseEnv {
         Ok(Some(values.step_result(&columns, row)))
     }
 
-    fn params(&self, statement: &Statement, cx: &ExecContext<'_>) -> Result<Vec<crate::types::Datum>> {
+    fn params(&self, statement: &Statement, cx: &ExecContext<'_>) -> Result<Vec<sql_types::types::Datum>> {
         let results = self.memory.lock().results.clone();
         let values = Values::new(cx.info, cx.txn.catalog().snapshot());
         values.params(statement, &self.definition.types.columns, &self.args, &results)
@@ -237,7 +237,7 @@ fn trouble(error: &SqlError) -> StepError {
             | SqlState::DATA_CORRUPTED
     );
     if is_unknown {
-        tracing::warn!(error = &*crate::log::bounded(error.message()), "a saga pauses");
+        tracing::warn!(error = &*sql_state::log::bounded(error.message()), "a saga pauses");
         return StepError::Lost;
     }
     // Conflicts, lack of resources, cancellations and lock failures are transient; the step's own errors are permanent.

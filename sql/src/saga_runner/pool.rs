@@ -1,10 +1,10 @@
 //! The sessions in which sagas run: few, since their transactions are short and commit together.
 
-use crate::node::SqlNode;
 use crate::session::Session;
-use crate::shared::Sessions;
-use crate::{Oid, Result, SqlError, SqlState};
 use parking_lot::Mutex;
+use sql_runtime::node::SqlNode;
+use sql_state::shared::Sessions;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};

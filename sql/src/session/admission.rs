@@ -5,12 +5,12 @@
 
 use super::lifecycle::Session;
 use super::statements::Prepared;
-use crate::Result;
-use crate::settings::max_active_transactions_of;
-use crate::shared::SessionHandle;
-use crate::shared::admission::Quota;
-use crate::syntax::{Discard, SessionStatement, Statement};
 use futures::future::BoxFuture;
+use sql_catalog::settings::max_active_transactions_of;
+use sql_state::shared::SessionHandle;
+use sql_state::shared::admission::Quota;
+use sql_syntax::{Discard, SessionStatement, Statement};
+use sql_types::Result;
 use std::pin::pin;
 
 /// Shows a session as queued, until it is dropped.

@@ -2,17 +2,18 @@
 
 use super::lifecycle::{Session, SessionStart};
 use super::run;
-use crate::access::ExecContext;
-use crate::catalog::DdlEvent;
+use crate::dispatch;
 use crate::dispatch::event_trigger;
-use crate::info::SessionInfo;
-use crate::info::event::FiredEvent;
-use crate::info::identity::Modes;
-use crate::node::SqlNode;
-use crate::shared::{Phase, Sessions};
-use crate::syntax::Isolation;
-use crate::{Oid, Result, SqlError, SqlState, dispatch};
 use futures::future::BoxFuture;
+use sql_catalog::catalog::DdlEvent;
+use sql_runtime::access::ExecContext;
+use sql_runtime::node::SqlNode;
+use sql_state::info::SessionInfo;
+use sql_state::info::event::FiredEvent;
+use sql_state::info::identity::Modes;
+use sql_state::shared::{Phase, Sessions};
+use sql_syntax::Isolation;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 
 const LOGIN_TAG: &str = "LOGIN";

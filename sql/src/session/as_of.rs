@@ -7,16 +7,17 @@
 use super::lifecycle::Session;
 use super::run;
 use super::utility::{Outcome, done};
-use crate::access::TxnHandle;
-use crate::catalog::CatalogSnapshot;
-use crate::info::identity::Modes;
-use crate::plan::prepared::constant;
-use crate::shared::Phase;
-use crate::shared::backup_values::ts_of;
-use crate::syntax::{Body, Isolation, SessionStatement, Statement, TransactionModes};
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use futures::future::BoxFuture;
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::txn_error;
+use sql_plan::plan::prepared::constant;
+use sql_runtime::access::TxnHandle;
+use sql_state::info::identity::Modes;
+use sql_state::shared::Phase;
+use sql_state::shared::backup_values::ts_of;
+use sql_syntax::{Body, Isolation, SessionStatement, Statement, TransactionModes};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 use storage::Ts;
 

@@ -5,11 +5,11 @@ use super::lifecycle::Session;
 use super::plan_cache::Known;
 use super::portals::{Formats, Portal};
 use super::statements::Prepared;
-use crate::catalog::{CatalogSnapshot, schema_name};
-use crate::quote::quote_identifier;
-use crate::registry::{ProcKind, Registry};
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState, syntax};
+use sql_catalog::catalog::{CatalogSnapshot, schema_name};
+use sql_types::quote::quote_identifier;
+use sql_types::registry::{ProcKind, Registry};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 
 /// What a call has to know of its function.
@@ -79,7 +79,7 @@ impl Session {
         if let Some(known) = self.known(&text, &signature.args) {
             return Ok(known);
         }
-        let statement = syntax::parse(&text)?.pop();
+        let statement = sql_syntax::parse(&text)?.pop();
         let prepared = Arc::new(self.analyse_shared(statement, signature.args.clone())?);
         self.analysed.put(&text, signature.args.iter().copied(), Known::Prepared(prepared.clone()));
         Ok(prepared)

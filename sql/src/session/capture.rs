@@ -2,14 +2,15 @@
 
 use super::lifecycle::{Session, Step};
 use super::statements::Prepared;
-use crate::access::instrument::Instrument;
-use crate::log::bounded;
-use crate::privilege::disclosure::{Source, Viewer};
-use crate::shared::stats::micros_between;
-use crate::syntax::secrets::shown_statement;
-use crate::types::{Datum, now};
-use crate::{Oid, Result, dispatch, explain};
+use crate::{dispatch, explain};
 use cluster::proto::history::{self as proto, record::Body};
+use sql_catalog::privilege::disclosure::{Source, Viewer};
+use sql_runtime::access::instrument::Instrument;
+use sql_state::log::bounded;
+use sql_state::shared::stats::micros_between;
+use sql_syntax::secrets::shown_statement;
+use sql_types::types::{Datum, now};
+use sql_types::{Oid, Result};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -96,7 +97,7 @@ impl Session {
             let time = Duration::from_micros(micros);
             measured = explain::captured((statement, plan), &params, (&instrument, time), &mut cx).await.ok();
         }
-        let call = crate::expr::CallContext::new(&self.info, &plan.catalog);
+        let call = sql_plan::expr::CallContext::new(&self.info, &plan.catalog);
         let parameter = |(ty, value): (&Oid, &Datum)| proto::Parameter {
             text: call.io().to_text(*ty, value).map(|text| bounded(&text).into_owned()),
         };

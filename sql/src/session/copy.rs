@@ -2,11 +2,11 @@
 
 use super::lifecycle::Session;
 use super::run;
-use crate::Result;
 use crate::copy::{CopyIn, CopyOut, CopyPlan, CopyRows, CopyStep};
-use crate::plan::PlanContext;
-use crate::syntax::{Copy, Statement};
 use futures::future::BoxFuture;
+use sql_plan::plan::PlanContext;
+use sql_syntax::{Copy, Statement};
+use sql_types::Result;
 use std::sync::Arc;
 
 impl Session {

@@ -7,18 +7,18 @@ use super::capture::Capture;
 use super::lifecycle::{Session, Step};
 use super::portals::Portal;
 use super::statements::Prepared;
-use crate::access::RowSink;
 use crate::history::conflict::Conflict;
 use crate::history::sampler;
-use crate::settings::Track;
-use crate::shared::stats::{
+use parking_lot::MutexGuard;
+use sql_catalog::settings::Track;
+use sql_runtime::access::RowSink;
+use sql_state::shared::stats::{
     DatabaseCount, DatabaseCounters, PlanCounters, StatementCounters, micros_between,
 };
-use crate::syntax::normal::{Normal, Parameters};
-use crate::syntax::{Body, SessionStatement};
-use crate::types::{Datum, now};
-use crate::{Result, SqlError, SqlState};
-use parking_lot::MutexGuard;
+use sql_syntax::normal::{Normal, Parameters};
+use sql_syntax::{Body, SessionStatement};
+use sql_types::types::{Datum, now};
+use sql_types::{Result, SqlError, SqlState};
 use std::sync::Arc;
 
 /// A session's counters.
@@ -80,7 +80,7 @@ pub(super) struct Counting<'s> {
 }
 
 impl RowSink for Counting<'_> {
-    fn described(&self) -> &[crate::ir::OutputColumn] {
+    fn described(&self) -> &[sql_catalog::ir::OutputColumn] {
         self.sink.described()
     }
 

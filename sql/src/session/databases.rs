@@ -1,13 +1,13 @@
 //! Ensures that no other session is connected to a database that is dropped, copied or renamed.
 
 use super::lifecycle::Session;
-use crate::privilege::member::{SIGNAL_BACKEND, has_privileges_of, is_superuser};
-use crate::shared::Signal;
-use crate::syntax::alone::{outlasts_rollback, runs_alone};
-use crate::syntax::ddl::{AlterAction, ObjectKind};
-use crate::syntax::{Body, DdlStatement, Statement};
-use crate::{Oid, Result, SqlError, SqlState};
 use futures::future::BoxFuture;
+use sql_catalog::privilege::member::{SIGNAL_BACKEND, has_privileges_of, is_superuser};
+use sql_state::shared::Signal;
+use sql_syntax::alone::{outlasts_rollback, runs_alone};
+use sql_syntax::ddl::{AlterAction, ObjectKind};
+use sql_syntax::{Body, DdlStatement, Statement};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::pin::pin;
 use std::time::Duration;
 
@@ -32,7 +32,7 @@ impl Session {
                         if let Some(database) = self.node.catalog.database_named(&name.value)
                             && self.owns_other(&name.value)?
                         {
-                            crate::ddl::reject_subscriptions(database, &name.value, &self.node)?;
+                            sql_ddl::ddl::reject_subscriptions(database, &name.value, &self.node)?;
                         }
                         self.empty_database(&name.value, "database", *force).await?;
                     }
@@ -50,7 +50,7 @@ impl Session {
                 }
                 DdlStatement::CreateDatabase { options, .. } => {
                     let template = options.iter().find(|(name, _)| name == "template");
-                    match template.filter(|(_, name)| !crate::ddl::is_builtin_template(name)) {
+                    match template.filter(|(_, name)| !sql_ddl::ddl::is_builtin_template(name)) {
                         Some((_, template)) => self.empty_database(template, "source database", false).await,
                         None => Ok(()),
                     }

@@ -3,15 +3,15 @@
 use super::deferred::Deferred;
 use super::lifecycle::Session;
 use super::run;
-use crate::Result;
-use crate::access::Cursor;
-use crate::exec::write::check_waiting;
-use crate::node::Sagas;
-use crate::shared::WaitEvent;
-use crate::shared::session_registry::NotifyIntent;
-use crate::shared::stats::DatabaseCount;
-use crate::shared::{Notification, Phase, SessionHandle, Sessions};
 use futures::future::BoxFuture;
+use sql_exec::write::check_waiting;
+use sql_runtime::access::Cursor;
+use sql_runtime::node::Sagas;
+use sql_state::shared::WaitEvent;
+use sql_state::shared::session_registry::NotifyIntent;
+use sql_state::shared::stats::DatabaseCount;
+use sql_state::shared::{Notification, Phase, SessionHandle, Sessions};
+use sql_types::Result;
 use std::sync::Arc;
 
 /// LISTEN, NOTIFY and the like of a transaction: they belong to its commit.
@@ -176,7 +176,7 @@ impl Session {
     }
 
     fn run_on_commit_actions(&mut self) -> BoxFuture<'_, Result<()>> {
-        Box::pin(self.with_context(async |cx| crate::ddl::at_commit(cx).await))
+        Box::pin(self.with_context(async |cx| sql_ddl::ddl::at_commit(cx).await))
     }
 
     fn run_deferred_checks(&mut self) -> BoxFuture<'_, Result<()>> {

@@ -8,18 +8,18 @@ use super::portals::{Formats, Portal, PortalState};
 use super::statements::Prepared;
 use super::transaction::GUARD;
 use super::{run, utility};
-use crate::access::newest::may_miss_child_tables;
-use crate::access::{ExecContext, Progress, RowSink, send_stored};
 use crate::dispatch::{self, Execution};
-use crate::error::Notice;
-use crate::info::effects::Effect;
-use crate::node::Analysis;
-use crate::plan::{self, PlanContext, PlanKind};
-use crate::settings::{ReadFrom, SettingSource};
-use crate::shared::Phase;
-use crate::syntax::{Body, Isolation, SessionStatement, Statement};
-use crate::types::{Datum, now};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::settings::{ReadFrom, SettingSource};
+use sql_plan::plan::{self, PlanContext, PlanKind};
+use sql_runtime::access::newest::may_miss_child_tables;
+use sql_runtime::access::{ExecContext, Progress, RowSink, send_stored};
+use sql_runtime::node::Analysis;
+use sql_state::info::effects::Effect;
+use sql_state::shared::Phase;
+use sql_syntax::{Body, Isolation, SessionStatement, Statement};
+use sql_types::error::Notice;
+use sql_types::types::{Datum, now};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -131,7 +131,7 @@ impl Session {
     /// As `portal`, for the simple protocol, in which the rows of a rule's SELECT action reach the client.
     pub(super) fn simple_portal(&mut self, prepared: Arc<Prepared>, params: Vec<Datum>) -> Result<Portal> {
         let selected = match prepared.plan.as_ref().map(|plan| &plan.kind) {
-            Some(crate::plan::PlanKind::Rewritten(rules)) => rules.selected_columns().map(Arc::from),
+            Some(sql_plan::plan::PlanKind::Rewritten(rules)) => rules.selected_columns().map(Arc::from),
             _ => None,
         };
         let mut portal = self.portal(prepared, params, Formats::default())?;

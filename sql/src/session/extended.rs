@@ -4,9 +4,9 @@ use super::lifecycle::Session;
 use super::plan_cache::{Known, is_lasting};
 use super::portals::{Formats, Portal, Portals};
 use super::statements::Prepared;
-use crate::shared::Phase;
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError};
+use sql_state::shared::Phase;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError};
 use std::sync::Arc;
 
 impl Session {
@@ -37,7 +37,7 @@ impl Session {
         let mut statements = self.read(text)?;
         if statements.len() > 1 {
             return Err(SqlError::new(
-                crate::SqlState::SYNTAX_ERROR,
+                sql_types::SqlState::SYNTAX_ERROR,
                 "cannot insert multiple commands into a prepared statement",
             ));
         }

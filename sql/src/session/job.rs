@@ -1,12 +1,13 @@
 //! Statements that change catalog entries in several steps: the session waits for their job.
 
 use super::lifecycle::Session;
-use crate::access::Steps;
-use crate::log::audit::Outcome;
-use crate::shared::JobRecord;
-use crate::shared::peers::{MetaLeader, SessionJobs};
-use crate::{Result, SqlState, jobs};
 use futures::future::BoxFuture;
+use sql_ddl::jobs;
+use sql_runtime::access::Steps;
+use sql_state::log::audit::Outcome;
+use sql_state::shared::JobRecord;
+use sql_state::shared::peers::{MetaLeader, SessionJobs};
+use sql_types::{Result, SqlState};
 use std::pin::pin;
 use std::sync::Arc;
 

@@ -1,9 +1,9 @@
 //! What a front end calls in order to log statements.
 
 use super::lifecycle::Session;
-use crate::settings::Statements;
-use crate::syntax::backup::BackupStatement;
-use crate::syntax::{Body, DdlStatement, SessionStatement, Statement};
+use sql_catalog::settings::Statements;
+use sql_syntax::backup::BackupStatement;
+use sql_syntax::{Body, DdlStatement, SessionStatement, Statement};
 use sqlparser::ast::{SetExpr, Statement as Ast};
 
 impl Session {

@@ -9,11 +9,11 @@
 //! and what EXECUTE and FETCH return depends on the current statements and cursors.
 
 use super::statements::Prepared;
-use crate::Oid;
-use crate::plan::PlanKind;
-use crate::syntax::{Body, SessionStatement};
 use rustc_hash::{FxHashMap, FxHasher};
 use smallvec::SmallVec;
+use sql_plan::plan::PlanKind;
+use sql_syntax::{Body, SessionStatement};
+use sql_types::Oid;
 use std::collections::VecDeque;
 use std::hash::Hasher;
 use std::sync::Arc;

@@ -4,16 +4,16 @@ use super::counters::Spent;
 use super::statements::Prepared;
 use crate::dispatch::Execution;
 use crate::follower::RunningRemoteQuery;
-use crate::info::objects::{CursorEntry, SessionObjects};
-use crate::info::opened::{Changes, check_room, no_cursor_error};
-use crate::ir::OutputColumn;
-use crate::node::Analysis;
-use crate::resources::{RowStore, StoreReader};
-use crate::syntax::{Body, SessionStatement, TransactionModes};
-use crate::types::Datum;
-use crate::{Result, SqlError, SqlState};
 use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
+use sql_catalog::ir::OutputColumn;
+use sql_runtime::node::Analysis;
+use sql_runtime::resources::{RowStore, StoreReader};
+use sql_state::info::objects::{CursorEntry, SessionObjects};
+use sql_state::info::opened::{Changes, check_room, no_cursor_error};
+use sql_syntax::{Body, SessionStatement, TransactionModes};
+use sql_types::types::Datum;
+use sql_types::{Result, SqlError, SqlState};
 use std::sync::Arc;
 
 /// Result formats as Bind gave them: none (all text), one for all, or one per column.

@@ -5,13 +5,13 @@
 
 use super::lifecycle::Session;
 use super::run;
-use crate::catalog::CatalogSnapshot;
-use crate::error::Notice;
-use crate::info::role::{NONE, may_authorize, may_become};
-use crate::privilege::member;
-use crate::settings::{SettingSource, Settings, find};
-use crate::{Oid, Result, SqlError, SqlState};
 use serde::{Deserialize, Serialize};
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::privilege::member;
+use sql_catalog::settings::{SettingSource, Settings, find};
+use sql_state::info::role::{NONE, may_authorize, may_become};
+use sql_types::error::Notice;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

@@ -1,21 +1,21 @@
 //! Names, values and plans as a session reads them, and what the catalog says of a client that logs in.
 
-use crate::access::{ExecContext, Progress, RowSink, TxnHandle};
-use crate::catalog::CatalogSnapshot;
 use crate::dispatch::Execution;
-use crate::expr::CallContext;
-use crate::info::SessionInfo;
-use crate::info::identity::Modes;
-use crate::ir::OutputColumn;
-use crate::node::SqlNode;
-use crate::plan::Plan;
-use crate::privilege::Object;
-use crate::privilege::member::{DATABASE_OWNER, MembershipKind, roles_of};
-use crate::shared::session_registry::{Limited, SessionEntry};
-use crate::syntax::Isolation;
-use crate::types::{self, Datum, TypeRef, now};
-use crate::words::Privileges;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::ir::OutputColumn;
+use sql_catalog::privilege::Object;
+use sql_catalog::privilege::member::{DATABASE_OWNER, MembershipKind, roles_of};
+use sql_plan::expr::CallContext;
+use sql_plan::plan::Plan;
+use sql_runtime::access::{ExecContext, Progress, RowSink, TxnHandle};
+use sql_runtime::node::SqlNode;
+use sql_state::info::SessionInfo;
+use sql_state::info::identity::Modes;
+use sql_state::shared::session_registry::{Limited, SessionEntry};
+use sql_syntax::Isolation;
+use sql_syntax::words::Privileges;
+use sql_types::types::{self, Datum, TypeRef, now};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 use txn::{Access, TxnOptions};
 

@@ -1,9 +1,10 @@
 //! Serialization failures that a statement reports ahead of the commit. The commit validates everything again.
 
 use super::lifecycle::Session;
-use crate::access::Progress;
-use crate::{Result, SqlState, txn_error};
 use futures::future::BoxFuture;
+use sql_catalog::txn_error;
+use sql_runtime::access::Progress;
+use sql_types::{Result, SqlState};
 
 /// Statements after which a transaction's reads are checked, from its first write on. A check can cost as much as the
 /// validation at commit, so one after every statement would take quadratic time.

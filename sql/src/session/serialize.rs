@@ -7,17 +7,17 @@ use super::lifecycle::{Session, SessionStart};
 use super::role::Roles;
 use super::run::{self, Login};
 use super::statements::Prepared;
-use crate::catalog::CatalogSnapshot;
-use crate::info::sequences::SerializedSequences;
-use crate::ir::OutputColumn;
-use crate::node::{Analysis, SqlNode};
-use crate::settings::SerializedSettings;
-use crate::shared::session_registry::{Client, Rank};
-use crate::shared::{Peer, Phase, Sessions};
-use crate::syntax::{self, Body, SessionStatement, Statement};
-use crate::types::{TypeRef, now, record};
-use crate::{Oid, Result, SqlError, SqlState};
 use serde::{Deserialize, Serialize};
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::ir::OutputColumn;
+use sql_catalog::settings::SerializedSettings;
+use sql_runtime::node::{Analysis, SqlNode};
+use sql_state::info::sequences::SerializedSequences;
+use sql_state::shared::session_registry::{Client, Rank};
+use sql_state::shared::{Peer, Phase, Sessions};
+use sql_syntax::{Body, SessionStatement, Statement};
+use sql_types::types::{TypeRef, now, record};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -109,7 +109,7 @@ impl Written {
             },
             _ => None,
         };
-        let found = syntax::parse(&self.text)?.into_iter().find_map(find);
+        let found = sql_syntax::parse(&self.text)?.into_iter().find_map(find);
         found.ok_or_else(|| {
             SqlError::internal("a prepared statement is not where the serialized session says")
         })

@@ -4,9 +4,9 @@ use super::lifecycle::Session;
 use super::plan_cache::{MAX_LENGTH, is_lasting};
 use super::simple::is_alone;
 use super::statements::Prepared;
-use crate::node::AnalysisKey;
-use crate::syntax::{Body, Statement};
-use crate::{Oid, Result};
+use sql_runtime::node::AnalysisKey;
+use sql_syntax::{Body, Statement};
+use sql_types::{Oid, Result};
 use std::ops::Range;
 
 impl Session {

@@ -3,13 +3,13 @@
 use super::lifecycle::{Session, Step};
 use super::plan_cache::has_relative_time;
 use super::portals::{Portal, PortalState};
-use crate::Result;
-use crate::access::{Progress, RowSink, is_for_follower};
 use crate::follower::{self, RemoteQuery, RunningRemoteQuery};
-use crate::plan::Plan;
-use crate::syntax::Statement;
-use crate::types::Datum;
 use futures::future::BoxFuture;
+use sql_plan::plan::Plan;
+use sql_runtime::access::{Progress, RowSink, is_for_follower};
+use sql_syntax::Statement;
+use sql_types::Result;
+use sql_types::types::Datum;
 
 impl Session {
     /// Hands a query that has its locks to a follower. `None`: it runs here.

@@ -6,17 +6,17 @@ use super::portals::Portal;
 use super::run;
 use super::statements::Prepared;
 use super::transaction::Sent;
-use crate::error::Notice;
-use crate::info::SessionInfo;
-use crate::plan::{PlanContext, QueryPlan, has_failing_constant};
-use crate::registry::Registry;
-use crate::shared::Phase;
-use crate::syntax::escapes::with_marks;
-use crate::syntax::fingerprint::{Fingerprint, Literal, fingerprint};
-use crate::syntax::normal::Parameters;
-use crate::syntax::{self, Statement};
-use crate::types::{Datum, TypeRef};
-use crate::{Result, SqlError, SqlState};
+use sql_plan::plan::{PlanContext, QueryPlan, has_failing_constant};
+use sql_state::info::SessionInfo;
+use sql_state::shared::Phase;
+use sql_syntax::Statement;
+use sql_syntax::escapes::with_marks;
+use sql_syntax::fingerprint::{Fingerprint, Literal, fingerprint};
+use sql_syntax::normal::Parameters;
+use sql_types::error::Notice;
+use sql_types::registry::Registry;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Result, SqlError, SqlState};
 use sqlparser::tokenizer::Token;
 use std::sync::Arc;
 
@@ -43,13 +43,13 @@ impl Session {
         let cancel = self.handle().cancel.clone();
         let check = move || cancel.check_with_deadline();
         if self.settings.live().conforming_strings || !text.contains('\\') {
-            return syntax::parse_cancellable(text, check);
+            return sql_syntax::parse_cancellable(text, check);
         }
         let (marked, warnings) = with_marks(text)?;
         if self.settings.show("escape_string_warning")? == "on" {
             self.notices.extend(warnings.into_iter().map(|error| Notice { severity: "WARNING", error }));
         }
-        syntax::parse_cancellable(&marked, check)
+        sql_syntax::parse_cancellable(&marked, check)
     }
 
     /// A portal for a text whose statement is cached, possibly with other literals. `None`: it takes the slow path, which also
@@ -116,7 +116,7 @@ impl Session {
         if casts_string(found, &info) {
             return None;
         }
-        let mut statements = syntax::parse(&found.text).ok()?;
+        let mut statements = sql_syntax::parse(&found.text).ok()?;
         let statement = statements.pop().filter(|s| statements.is_empty() && s.as_of.is_none())?;
         let types = found.literals.iter().map(Literal::declared).collect();
         let mut prepared = self.analyse_shared(Some(statement), types).ok()?;
@@ -134,11 +134,13 @@ impl Session {
             return Some(vec![]);
         }
         let info = self.info().ok()?;
-        let value = |(literal, ty): (&Literal, &crate::Oid)| match literal {
+        let value = |(literal, ty): (&Literal, &sql_types::Oid)| match literal {
             Literal::Int4(value) => Some(Datum::Int4(*value)),
             Literal::Int8(value) => Some(Datum::Int8(*value)),
             // Only the interval's fields determine the unit of a bare number.
-            Literal::Text(text) if *ty == crate::Oid::INTERVAL && !text.ends_with(char::is_alphabetic) => {
+            Literal::Text(text)
+                if *ty == sql_types::Oid::INTERVAL && !text.ends_with(char::is_alphabetic) =>
+            {
                 None
             }
             Literal::Numeric(text) | Literal::Text(text) => run::input(*ty, text, &info).ok(),
@@ -178,7 +180,7 @@ impl Session {
         if error.code().class() != SqlState::DATA_EXCEPTION.class() {
             return false;
         }
-        let (Ok(mut statements), Ok(info)) = (syntax::parse(text), self.info()) else { return false };
+        let (Ok(mut statements), Ok(info)) = (sql_syntax::parse(text), self.info()) else { return false };
         match (statements.pop(), &self.txn.handle) {
             (Some(statement), Some(handle)) => {
                 let catalog = run::snapshot(handle).clone();
@@ -196,7 +198,7 @@ fn casts_string(found: &Fingerprint, info: &SessionInfo) -> bool {
         return false;
     }
     let catalog = &*info.catalog;
-    let all = syntax::lexer::tokens(&found.text).unwrap_or_default();
+    let all = sql_syntax::lexer::tokens(&found.text).unwrap_or_default();
     let tokens: Vec<&Token> = all.iter().map(|it| &it.token).collect();
     (0..tokens.len()).any(|at| {
         let Token::Word(name) = tokens[at] else { return false };

@@ -2,10 +2,10 @@
 
 use super::lifecycle::Session;
 use crate::follower;
-use crate::plan::Plan;
-use crate::shared::Phase;
-use crate::syntax::SessionStatement;
-use crate::words::TableMethod;
+use sql_plan::plan::Plan;
+use sql_state::shared::Phase;
+use sql_syntax::SessionStatement;
+use sql_syntax::words::TableMethod;
 use std::time::Duration;
 use storage::Ts;
 use txn::ReadView;

@@ -2,15 +2,15 @@
 
 use super::counters::Counted;
 use super::quick_runs::QuickRuns;
-use crate::catalog::CatalogSnapshot;
-use crate::info::SessionInfo;
-use crate::info::objects::{SessionObjects, StatementEntry, no_statement};
-use crate::node::Analysis;
-use crate::plan::Plan;
-use crate::plan::prepared::check_result_type;
-use crate::{Oid, Result, SqlError, syntax};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_plan::plan::Plan;
+use sql_plan::plan::prepared::check_result_type;
+use sql_runtime::node::Analysis;
+use sql_state::info::SessionInfo;
+use sql_state::info::objects::{SessionObjects, StatementEntry, no_statement};
+use sql_types::{Oid, Result, SqlError};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -176,7 +176,7 @@ impl Prepared {
 
     fn of_entry(entry: StatementEntry) -> Result<Prepared> {
         let analysis = Analysis {
-            statement: syntax::parse(entry.source())?.pop(),
+            statement: sql_syntax::parse(entry.source())?.pop(),
             params: entry.params.to_vec(),
             declared: entry.params.to_vec(),
             columns: entry.columns,

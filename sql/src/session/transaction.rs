@@ -3,15 +3,16 @@
 //!
 //! This is the state alone: `lifecycle` moves the store's transaction along with it.
 
+use sql_catalog::settings::Layers;
+use sql_runtime::access::{Savepoint, TxnHandle};
+use sql_state::info::identity::Modes;
+use sql_state::shared::Phase;
+use sql_syntax::Isolation;
+use sql_types::{Result, SqlError, SqlState};
+
 use super::as_of::Unsealed;
 use super::deferred::DeferredList;
 use super::watch::Watcher;
-use crate::access::{Savepoint, TxnHandle};
-use crate::info::identity::Modes;
-use crate::settings::Layers;
-use crate::shared::Phase;
-use crate::syntax::Isolation;
-use crate::{Result, SqlError, SqlState};
 
 /// While this parameter is on, no statement ends the block. It lacks the prefix `phantom.`, under which an older node rejects
 /// every name that it does not know.

@@ -18,13 +18,14 @@ use super::lifecycle::Session;
 use super::portals::PortalState;
 use super::statements::Prepared;
 use crate::dispatch::utility;
-use crate::error::Notice;
-use crate::ir::OutputColumn;
-use crate::syntax::{Body, Discard, SessionStatement, Statement, VacuumTarget};
-use crate::types::{Datum, TypeRef};
-use crate::words::Ending;
-use crate::{Oid, Result, SqlError, SqlState, settings};
 use futures::future::BoxFuture;
+use sql_catalog::ir::OutputColumn;
+use sql_catalog::settings;
+use sql_syntax::words::Ending;
+use sql_syntax::{Body, Discard, SessionStatement, Statement, VacuumTarget};
+use sql_types::error::Notice;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 
 /// What a session's statement leads to.
@@ -193,7 +194,7 @@ impl Session {
                 self.forget_sequences();
                 self.txn.deferred.push(Deferred::Unlisten(None));
                 self.locks().table()?.unlock_all();
-                self.with_context(async |cx| crate::ddl::discard_temporary(cx).await).await?;
+                self.with_context(async |cx| sql_ddl::ddl::discard_temporary(cx).await).await?;
                 done("DISCARD ALL")
             }
             // Plans are checked against the catalog at every use.
@@ -203,7 +204,7 @@ impl Session {
                 done("DISCARD SEQUENCES")
             }
             Discard::Temp => {
-                self.with_context(async |cx| crate::ddl::discard_temporary(cx).await).await?;
+                self.with_context(async |cx| sql_ddl::ddl::discard_temporary(cx).await).await?;
                 done("DISCARD TEMP")
             }
         }

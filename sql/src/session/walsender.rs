@@ -2,15 +2,15 @@
 
 use super::lifecycle::Session;
 use super::run;
-use crate::ir::OutputColumn;
 use crate::replication::Sender;
 use crate::replication::command::{self, Command, SnapshotAction};
 use crate::replication::slot::{AcquiredSlot, BRIEFLY, NewSlot, current_lsn, require_replication};
-use crate::shared::{ExportedSnapshot, Exports};
-use crate::syntax::Isolation;
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
 use futures::future::BoxFuture;
+use sql_catalog::ir::OutputColumn;
+use sql_state::shared::{ExportedSnapshot, Exports};
+use sql_syntax::Isolation;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use txn::Lsn;
 
 /// A failover continues the same history, so there is one timeline.

@@ -3,13 +3,13 @@
 
 use super::lifecycle::Session;
 use super::statements::Prepared;
-use crate::info::locks::SessionLocks;
-use crate::log::{LogContext, STATEMENT, bounded, millis};
-use crate::session_line;
-use crate::shared::{Phase, SessionHandle};
-use crate::syntax::normal::Parameters;
-use crate::syntax::secrets::shown_text;
-use crate::txn_error::mode_name;
+use sql_catalog::txn_error::mode_name;
+use sql_state::info::locks::SessionLocks;
+use sql_state::log::{LogContext, STATEMENT, bounded, millis};
+use sql_state::session_line;
+use sql_state::shared::{Phase, SessionHandle};
+use sql_syntax::normal::Parameters;
+use sql_syntax::secrets::shown_text;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::task::AbortHandle;

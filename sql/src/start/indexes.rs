@@ -2,10 +2,11 @@
 //! index back.
 
 use super::upgrades::commit;
-use crate::catalog::{CatalogSnapshot, Descriptor, IndexDescriptor};
-use crate::node::SqlNode;
-use crate::table::stale_index::{is_stale, required_version};
-use crate::{Oid, Result, SqlState, ddl};
+use sql_catalog::catalog::{CatalogSnapshot, Descriptor, IndexDescriptor};
+use sql_ddl::ddl;
+use sql_plan::table::stale_index::{is_stale, required_version};
+use sql_runtime::node::SqlNode;
+use sql_types::{Oid, Result, SqlState};
 use std::collections::HashSet;
 use std::sync::{Arc, Weak};
 

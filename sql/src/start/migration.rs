@@ -3,16 +3,17 @@
 //! A table that cannot be migrated then does not keep the node from starting. It stays closed (`catalog::unmigrated`) while the
 //! rest of the database serves, so that whatever blocks it can be ended.
 
-use crate::analyze::{Extent, analyze};
-use crate::cancel::CancelToken;
-use crate::catalog::feature::PARTITION_TREES;
-use crate::catalog::{CatalogSnapshot, TableDescriptor, schema_name};
-use crate::node::SqlNode;
-use crate::privilege::disclosure::is_subject;
 use crate::session::Session;
-use crate::shared::Sessions;
-use crate::syntax::Isolation;
-use crate::{Oid, Result, SqlState, ddl};
+use sql_catalog::cancel::CancelToken;
+use sql_catalog::catalog::feature::PARTITION_TREES;
+use sql_catalog::catalog::{CatalogSnapshot, TableDescriptor, schema_name};
+use sql_catalog::privilege::disclosure::is_subject;
+use sql_ddl::ddl;
+use sql_runtime::analyze::{Extent, analyze};
+use sql_runtime::node::SqlNode;
+use sql_state::shared::Sessions;
+use sql_syntax::Isolation;
+use sql_types::{Oid, Result, SqlState};
 use std::sync::Arc;
 use std::time::Duration;
 use txn::{LockObject, TableMode, TxnOptions};

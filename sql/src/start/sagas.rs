@@ -2,10 +2,10 @@
 //! the background. An older node or a prepared transaction can delay an upgrade, and RESTORE can bring old tables back.
 
 use super::upgrades::commit;
-use crate::Oid;
-use crate::catalog::sagas::{is_protected, is_upgraded};
-use crate::node::SqlNode;
 use crate::saga::upgrade;
+use sql_catalog::catalog::sagas::{is_protected, is_upgraded};
+use sql_runtime::node::SqlNode;
+use sql_types::Oid;
 use std::collections::HashMap;
 use std::sync::Arc;
 

@@ -1,13 +1,13 @@
 //! Runs the upgrades of `sagas` and `indexes`: once before any session, and from then on in the background.
 
 use super::{indexes, sagas};
-use crate::access::ExecContext;
-use crate::node::SqlNode;
 use crate::session::Session;
-use crate::shared::Sessions;
-use crate::syntax::Isolation;
-use crate::{Oid, Result};
 use futures::future::BoxFuture;
+use sql_runtime::access::ExecContext;
+use sql_runtime::node::SqlNode;
+use sql_state::shared::Sessions;
+use sql_syntax::Isolation;
+use sql_types::{Oid, Result};
 use std::sync::Arc;
 use std::time::Duration;
 

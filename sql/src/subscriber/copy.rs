@@ -5,15 +5,16 @@
 
 use super::local::{LocalSession, Subscription};
 use super::worker::is_transient;
-use crate::access::subscription::progress::{self, TableProgress, TableState};
-use crate::access::subscription::{PublishedTable, Publisher};
-use crate::node::ConnectionMode;
-use crate::quote::quote_identifier;
 use crate::session::{Step, run};
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState, ddl};
 use futures::future::join_all;
 use parking_lot::Mutex;
+use sql_ddl::ddl;
+use sql_runtime::access::subscription::progress::{self, TableProgress, TableState};
+use sql_runtime::access::subscription::{PublishedTable, Publisher};
+use sql_runtime::node::ConnectionMode;
+use sql_types::quote::quote_identifier;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::collections::HashMap;
 use std::future::poll_fn;
 use std::sync::Arc;

@@ -2,8 +2,8 @@
 
 use super::local::Subscription;
 use super::worker;
-use crate::node::SqlNode;
-use crate::shared::Sessions;
+use sql_runtime::node::SqlNode;
+use sql_state::shared::Sessions;
 use std::collections::HashMap;
 use std::sync::Arc;
 use storage::Ts;

@@ -1,18 +1,18 @@
 //! A worker's session on this server.
 
-use crate::access::subscription::progress::{self, Progress, TableProgress};
-use crate::access::subscription::{Publisher, workers};
-use crate::access::{AllRows, Discard, ExecContext};
-use crate::capture::Origin;
-use crate::catalog::SubscriptionDescriptor;
-use crate::info::SessionInfo;
-use crate::node::{ConnectionMode, SqlNode};
 use crate::session::{Formats, Prepared, Session, Step};
-use crate::shared::{Phase, SessionHandle, Sessions};
-use crate::syntax::Isolation;
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState};
 use futures::future::BoxFuture;
+use sql_catalog::catalog::SubscriptionDescriptor;
+use sql_runtime::access::subscription::progress::{self, Progress, TableProgress};
+use sql_runtime::access::subscription::{Publisher, workers};
+use sql_runtime::access::{AllRows, Discard, ExecContext};
+use sql_runtime::capture::Origin;
+use sql_runtime::node::{ConnectionMode, SqlNode};
+use sql_state::info::SessionInfo;
+use sql_state::shared::{Phase, SessionHandle, Sessions};
+use sql_syntax::Isolation;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use tokio_util::task::AbortOnDropHandle;

@@ -1,7 +1,7 @@
 //! Decodes the streaming replication protocol and version 1 of `pgoutput` (PostgreSQL 15, 55.4 and 55.9).
 
-use crate::access::subscription::TableName;
-use crate::{Result, SqlError, SqlState};
+use sql_runtime::access::subscription::TableName;
+use sql_types::{Result, SqlError, SqlState};
 use txn::Lsn;
 
 /// This is about the year 10,000, in microseconds since 2000. Times are only shown.

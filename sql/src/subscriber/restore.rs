@@ -1,8 +1,9 @@
 //! A restored cluster must not take changes from the slots of the cluster that was backed up.
 
-use crate::catalog::Descriptor;
-use crate::catalog::store::{catalog_span, decode_row, encode};
-use crate::{Result, txn_error};
+use sql_catalog::catalog::Descriptor;
+use sql_catalog::catalog::store::{catalog_span, decode_row, encode};
+use sql_catalog::txn_error;
+use sql_types::Result;
 use std::sync::Arc;
 use storage::engine::Direction;
 use txn::{Key, KvBlock, TxnDb, TxnOptions};

@@ -5,12 +5,12 @@
 use super::apply::Applier;
 use super::local::LocalSession;
 use super::pgoutput::{self, Message, malformed};
-use crate::access::subscription::Publisher;
-use crate::access::subscription::progress::{MessageTimes, Progress, TableProgress};
-use crate::types::now;
-use crate::{Result, SqlError, SqlState};
 use bytes::Bytes;
 use futures::FutureExt;
+use sql_runtime::access::subscription::Publisher;
+use sql_runtime::access::subscription::progress::{MessageTimes, Progress, TableProgress};
+use sql_types::types::now;
+use sql_types::{Result, SqlError, SqlState};
 use std::future::poll_fn;
 use std::mem::take;
 use std::time::Duration;

@@ -1,12 +1,13 @@
 //! Maps a published relation to the local table of its name, column by column.
 
-use super::pgoutput::Relation;
-use crate::Result;
-use crate::catalog::{
+use sql_catalog::catalog::{
     AccessMethod, CatalogSnapshot, Identity, IndexDescriptor, TableDescriptor, schema_name,
 };
-use crate::quote::quote_identifier;
-use crate::types::TypeRef;
+use sql_types::Result;
+use sql_types::quote::quote_identifier;
+use sql_types::types::TypeRef;
+
+use super::pgoutput::Relation;
 
 /// All names are quoted.
 pub(super) struct Target {
@@ -98,7 +99,7 @@ fn identifies_rows(index: &IndexDescriptor, table: &TableDescriptor, identity: &
 
 /// The search path is empty, so the operator of an extension's type needs its schema.
 fn equality(ty: TypeRef, catalog: &CatalogSnapshot) -> String {
-    let is_array = crate::registry::Registry::get().array_element(ty.oid).is_some();
+    let is_array = sql_types::registry::Registry::get().array_element(ty.oid).is_some();
     match catalog.schema_by_extension(ty.oid) {
         Some(schema) if !is_array => {
             format!("OPERATOR({}.=)", quote_identifier(&schema_name(catalog, schema)))

@@ -3,12 +3,12 @@
 use super::copy;
 use super::local::{LocalSession, Subscription};
 use super::stream::{Culprit, Stream};
-use crate::access::subscription::Publisher;
-use crate::access::subscription::progress::{Failure, Progress};
-use crate::node::ConnectionMode;
-use crate::quote::quote_identifier;
-use crate::types::now;
-use crate::{Result, SqlError, SqlState};
+use sql_runtime::access::subscription::Publisher;
+use sql_runtime::access::subscription::progress::{Failure, Progress};
+use sql_runtime::node::ConnectionMode;
+use sql_types::quote::quote_identifier;
+use sql_types::types::now;
+use sql_types::{Result, SqlError, SqlState};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;

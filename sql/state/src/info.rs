@@ -23,20 +23,20 @@ mod stats;
 pub use plan_cache_key::PlanCacheKey;
 pub use security_context::SecurityContext;
 
-use crate::catalog::CatalogSnapshot;
-use crate::functions::random::Random;
-use crate::privilege::object::require_schema;
-use crate::settings::{Origins, ReadFrom, SettingsSnapshot, Tracking, split_identifiers};
 use crate::shared::activity::Activity;
 use crate::shared::{NodeView, Sessions, WaitEvent};
-use crate::types::format::OutputFormat;
-use crate::words::Privileges;
-use crate::{Oid, Result, SqlError, SqlState};
 use effects::{CurrentCache, Effects};
 use locks::SessionLocks;
 use objects::SessionObjects;
 use sequences::SessionSequences;
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::privilege::object::require_schema;
+use sql_catalog::settings::{Origins, ReadFrom, SettingsSnapshot, Tracking, split_identifiers};
+use sql_functions::random::Random;
+use sql_syntax::words::Privileges;
+use sql_types::types::format::OutputFormat;
 use sql_types::version::{Behavior, PostgresVersion};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 
 /// Shared by every part of one statement's execution.
@@ -232,7 +232,7 @@ impl SessionInfo {
     }
 
     /// Waits for the sleeps and locks that functions have requested so far. Call it before sending a row that they computed.
-    pub async fn settle(&self) -> crate::Result<()> {
+    pub async fn settle(&self) -> sql_types::Result<()> {
         if self.pending_sleep.is_requested() {
             // Unlike a wait for a lock, a sleep is no sign of overload.
             let session = self.sessions.find(self.pid);

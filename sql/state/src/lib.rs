@@ -9,8 +9,3 @@
 pub mod info;
 pub mod log;
 pub mod shared;
-
-use sql_catalog::{cancel, catalog, ir, privilege, settings, statistics, txn_error};
-use sql_functions as functions;
-use sql_syntax::{self as syntax, words};
-use sql_types::{Oid, Result, SqlError, SqlState, error, types};

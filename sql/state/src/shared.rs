@@ -58,8 +58,8 @@ pub use system::SystemSettings;
 pub use wait::WaitEvent;
 pub use xids::{RunningXid, XidListing, XidSnapshot, XidStatus, Xids};
 
-use crate::Result;
-use crate::catalog::CatalogStore;
+use sql_catalog::catalog::CatalogStore;
+use sql_types::Result;
 use std::sync::Arc;
 use txn::TxnDb;
 

@@ -7,10 +7,3 @@
 
 pub mod pgcatalog;
 pub mod system;
-
-use sql_bind::bind;
-use sql_catalog::{catalog, ir, privilege, settings, statistics, txn_error};
-use sql_functions as functions;
-use sql_state::{info, shared};
-use sql_syntax::{self as syntax, words};
-use sql_types::{Oid, Result, SqlError, SqlState, oid, quote, registry, types};

@@ -81,14 +81,14 @@ pub use index::{class_for, class_name, class_of, class_shown, operator_family};
 pub use views::bound_view;
 pub(crate) use views::{builtin_index_definition, view_definition};
 
-use crate::Oid;
-use crate::bind::Names;
-use crate::catalog::builtin::Row;
-use crate::catalog::{CatalogSnapshot, Descriptor, VirtualTable, virtual_tables_in};
-use crate::info::SessionInfo;
-use crate::shared::SequenceState;
-use crate::statistics::StatisticsStore;
-use crate::types::Datum;
+use sql_bind::bind::Names;
+use sql_catalog::catalog::builtin::Row;
+use sql_catalog::catalog::{CatalogSnapshot, Descriptor, VirtualTable, virtual_tables_in};
+use sql_catalog::statistics::StatisticsStore;
+use sql_state::info::SessionInfo;
+use sql_state::shared::SequenceState;
+use sql_types::Oid;
+use sql_types::types::Datum;
 
 /// There are no multixacts, so the oldest one is always the first.
 const FIRST_MULTIXACT: Oid = Oid(1);

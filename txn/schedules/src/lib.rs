@@ -26,7 +26,6 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use storage::Ts;
 use sync::{AtomicU64, Mutex, SeqCst, yield_now};
-use txn_keys as key;
 
 const COMMITS: usize = 2;
 const READS: usize = 2;

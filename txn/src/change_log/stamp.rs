@@ -3,9 +3,9 @@
 use bytes::Bytes;
 use cluster::Spread;
 use storage::Ts;
+use txn_buffer::{Expect, Write};
 
 use super::format::{Head, Shard, find_pending, malformed};
-use crate::buffer::{Expect, Write};
 use crate::commit::Work;
 use crate::reserved::span_of;
 use crate::{Key, Result, Transaction};

@@ -7,11 +7,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 use storage::engine::{Direction, ReadMode, Space, Span, WriteBatch};
 use storage::{Ts, mvcc};
+use txn_keys::cursor::Cursor;
 
 use super::format::{Shard, number_at, split_chunk_key, trimmed_key};
 use super::{Lsn, shards};
 use crate::db::off_thread;
-use crate::key::cursor::Cursor;
 use crate::{ReadView, Result, TxnDb, TxnOptions};
 
 /// A list's chunks from this number on go by a range deletion. Many of those would slow down every read of the engine.

@@ -15,7 +15,7 @@ use storage::engine::Span;
 use super::peer::Peer;
 use super::{epoch, wire};
 use crate::injected::Bug;
-use crate::{Error, Result, TxnDb, key};
+use crate::{Error, Result, TxnDb};
 
 impl TxnDb {
     /// This node's reads of some spans show from now on all that their leaders had applied before this call.
@@ -39,7 +39,7 @@ impl TxnDb {
     pub(crate) async fn last_change_up_to(&self, span: &Span, ts: Ts) -> Result<Ts> {
         self.close_span(span, ts, None).await?;
         let elsewhere = close_anew(self, std::slice::from_ref(span), ts).await?;
-        Ok(elsewhere.max(self.participant.changes.newest(key::coverage(span))))
+        Ok(elsewhere.max(self.participant.changes.newest(txn_keys::coverage(span))))
     }
 }
 
@@ -80,7 +80,7 @@ async fn ask_leaders(db: &TxnDb, ranges: &[Arc<Descriptor>], open: &SpanSet, ts:
         let (lead, spans) = (db.peers.routing.of_range(range.range), range.spans.intersection(open));
         if let Some((peer, span)) = lead.peer().zip(spans.first()) {
             let (_, indexes) = by_leader.entry(peer.epoch).or_insert_with(|| (peer.clone(), BTreeMap::new()));
-            indexes.insert(key::index_prefix(&span.lo).to_vec(), span.clone());
+            indexes.insert(txn_keys::index_prefix(&span.lo).to_vec(), span.clone());
         }
     }
     let ask = |(peer, indexes): (Peer, BTreeMap<Vec<u8>, Span>)| {

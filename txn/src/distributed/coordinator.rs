@@ -29,6 +29,7 @@ use parking_lot::Mutex;
 use storage::Ts;
 use storage::engine::WriteBatch;
 use storage::mvcc::TxnTag;
+use txn_buffer::Write;
 
 use super::own_epoch::GatewayTerm;
 use super::peer::Peer;
@@ -36,7 +37,6 @@ use super::references::References;
 use super::routing::Lead;
 use super::{RoutedBackend, get, latches, wire};
 use crate::backend::{Backend, Proposed, Rejected};
-use crate::buffer::Write;
 use crate::commit::{Stamped, Work, validate_reads};
 use crate::injected::Bug;
 use crate::participant::inflight::CommitSlot;

@@ -11,11 +11,11 @@ use storage::Ts;
 use storage::engine::Direction;
 use storage::key::is_unlogged;
 use storage::mvcc::TxnTag;
+use txn_buffer::Position;
 
 use super::commit::{apply_temporary, take_temporary};
 use super::in_doubt::Probe;
 use super::wire;
-use crate::buffer::Position;
 use crate::change_log::PendingHead;
 use crate::commit::{Commit, Work};
 use crate::large::{self, spill};

@@ -21,7 +21,7 @@ use crate::commit::check_required;
 use crate::injected::Bug;
 use crate::participant::cache::Newest;
 use crate::transaction::Require;
-use crate::{Error, Key, Result, TxnDb, key, parallel_commit};
+use crate::{Error, Key, Result, TxnDb, parallel_commit};
 
 /// A request has at most so many keys, which its leader may read on the connection's thread.
 const MAX_KEYS: usize = 128;
@@ -43,8 +43,8 @@ impl Default for RecentReads {
 impl RecentReads {
     /// Notes a read, and returns whether it is the first of its index and snapshot. One that has been forgotten costs a message.
     fn is_first(&self, key: &[u8], ts: Ts) -> bool {
-        let hash = key::hash(key::index_prefix(key)) ^ key::hash(&ts.0.to_be_bytes());
-        let set = &self.0[key::shard_of(hash, RECENT_SETS)];
+        let hash = txn_keys::hash(txn_keys::index_prefix(key)) ^ txn_keys::hash(&ts.0.to_be_bytes());
+        let set = &self.0[txn_keys::shard_of(hash, RECENT_SETS)];
         let is_first = set.iter().all(|known| known.load(Relaxed) != hash);
         if is_first {
             set[self.1.fetch_add(1, Relaxed) % RECENT_WAYS].store(hash, Relaxed);
@@ -137,8 +137,8 @@ pub(super) async fn serve(db: &Arc<TxnDb>, request: Get) -> Result<Versions> {
         }
         let mut version = match request.kind() {
             GetKind::Row | GetKind::Presence => {
-                db.close_key(key::hash(key), key, ts, None).await?;
-                db.read_closed(key::hash(key), key, ts).await?
+                db.close_key(txn_keys::hash(key), key, ts, None).await?;
+                db.read_closed(txn_keys::hash(key), key, ts).await?
             }
             GetKind::Overwritten => parallel_commit::overwritten(db, wire::key(key), ts).await?,
         };

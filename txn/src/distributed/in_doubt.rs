@@ -9,8 +9,8 @@ use std::sync::Arc;
 use cluster::limits::UNAVAILABLE_TIMEOUT;
 use storage::Ts;
 use storage::mvcc::TxnTag;
+use txn_buffer::Expect;
 
-use crate::buffer::Expect;
 use crate::commit::Work;
 use crate::injected::Bug;
 use crate::outage::OUTAGE_POLL;

@@ -25,12 +25,12 @@ use cluster::proto::txn::{BeginLarge, EndLarge, LargeBegun, LargePhase, LargeSta
 use parking_lot::Mutex;
 use storage::Ts;
 use storage::mvcc::TxnTag;
+use txn_buffer::Position;
 
 use super::epoch::{self, Epoch};
 use super::own_epoch::OwnEpoch;
 use super::peer::Peer;
 use super::wire;
-use crate::buffer::Position;
 use crate::injected::Bug;
 use crate::large::contents::Contents;
 use crate::large::spill_area::Layout;

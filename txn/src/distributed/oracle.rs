@@ -17,7 +17,7 @@ use super::{reads, wire};
 use crate::commit::Work;
 use crate::injected::Bug;
 use crate::reserved::span_of;
-use crate::{Isolation, Result, TxnDb, key};
+use crate::{Isolation, Result, TxnDb};
 
 const MAX_BATCH: usize = 1024;
 /// Each commit of a batch gets as many LSNs as the largest. One that needs more than this asks alone.
@@ -129,7 +129,7 @@ async fn send_batches(db: Arc<TxnDb>, first: Vec<Queued>) {
             batch.into_iter().map(|(spans, _, sender)| (spans, sender)).unzip();
         let mut spans = Vec::from_iter(spans.into_iter().flatten());
         spans.sort_unstable_by(|a, b| a.lo.cmp(&b.lo));
-        spans.dedup_by(|a, b| key::index_prefix(&a.lo) == key::index_prefix(&b.lo));
+        spans.dedup_by(|a, b| txn_keys::index_prefix(&a.lo) == txn_keys::index_prefix(&b.lo));
         for (ts, sender) in
             fetch(&db, request(&spans, senders.len(), reserved)).await.into_iter().flatten().zip(senders)
         {

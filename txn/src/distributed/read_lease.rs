@@ -15,11 +15,11 @@ use cluster::rpc::Service;
 use parking_lot::RwLock;
 use storage::Ts;
 use storage::engine::{RangeId, Span};
+use txn_keys::Coverage;
 
 use super::routing::Lead;
 use super::wire;
 use crate::injected::Bug;
-use crate::key::{self, Coverage};
 use crate::{Key, TxnDb};
 
 /// An index gets no lease until it has been unchanged for so long: each recall costs a commit a round trip.
@@ -79,7 +79,9 @@ impl ReadLeases {
 
 /// At the meta leader, before it closes `ts` for the index of a span: whether the gateway that asks gets a lease.
 pub(super) fn grant(db: &TxnDb, span: &Span, ts: Ts) -> bool {
-    let (coverage @ Coverage::Index(_), prefix) = (key::coverage(span), key::index_prefix(&span.lo)) else {
+    let (coverage @ Coverage::Index(_), prefix) =
+        (txn_keys::coverage(span), txn_keys::index_prefix(&span.lo))
+    else {
         return false;
     };
     let is_settled = || {
@@ -90,7 +92,7 @@ pub(super) fn grant(db: &TxnDb, span: &Span, ts: Ts) -> bool {
     if !is_settled() {
         return false;
     }
-    let (index, mut granted) = (key::span_of_prefix(prefix), db.peers.read_leases.granted.write());
+    let (index, mut granted) = (txn_keys::span_of_prefix(prefix), db.peers.read_leases.granted.write());
     let stays_here = |range: RangeId| matches!(db.peers.routing.of_range(range), Lead::Here);
     let is_granted = (granted.len() < MAX_LEASES || granted.contains(prefix))
         && db.backend.ranges().overlapping(&index).iter().all(|found| stays_here(found.range))
@@ -107,7 +109,7 @@ pub(super) fn grant(db: &TxnDb, span: &Span, ts: Ts) -> bool {
 pub(super) async fn recall_for_keys(db: &TxnDb, keys: &[Key]) {
     let indexes = {
         let granted = db.peers.read_leases.granted.read();
-        keys.iter().filter_map(|key| granted.get(key::index_prefix(key))).cloned().collect()
+        keys.iter().filter_map(|key| granted.get(txn_keys::index_prefix(key))).cloned().collect()
     };
     recall(db, indexes).await;
 }
@@ -116,7 +118,7 @@ pub(super) async fn recall_for_keys(db: &TxnDb, keys: &[Key]) {
 pub(super) async fn recall_for_range(db: &TxnDb, range: RangeId) {
     let mut indexes = db.peers.read_leases.granted.read().clone();
     indexes.retain(|prefix| {
-        db.backend.ranges().overlapping(&key::span_of_prefix(prefix)).iter().any(|it| it.range == range)
+        db.backend.ranges().overlapping(&txn_keys::span_of_prefix(prefix)).iter().any(|it| it.range == range)
     });
     recall(db, indexes).await;
 }

@@ -25,6 +25,7 @@ use cluster::{Descriptor, SpanSet};
 use futures::future::BoxFuture;
 use storage::Ts;
 use storage::engine::{ApplyState, RangeId, Span, WriteBatch};
+use txn_keys::Coverage;
 
 use super::closed::ALL_INDEXES;
 use super::epoch::{Epoch, safe_points};
@@ -33,7 +34,6 @@ use super::read_lease::{self, Recalls};
 use super::routing::Lead;
 use super::wire;
 use crate::injected::Bug;
-use crate::key::{self, Coverage};
 use crate::large::spill_area::{self, Layout};
 use crate::outage::{RangeSet, unavailable};
 use crate::participant::cache::Newest;
@@ -142,7 +142,7 @@ impl TxnDb {
 
     /// Whether this node's replica needs no word from another node to show a key at `ts`.
     pub(crate) fn is_closed(&self, key: &[u8], ts: Ts) -> bool {
-        let is_closed = |range: Arc<Descriptor>| self.has_closed(key::index_prefix(key), &range, ts);
+        let is_closed = |range: Arc<Descriptor>| self.has_closed(txn_keys::index_prefix(key), &range, ts);
         !self.peers.has_remote_ranges()
             || storage::key::is_unlogged(key)
             || self.backend.ranges().find(key).is_some_and(is_closed)
@@ -216,7 +216,7 @@ impl TxnDb {
     /// The indexes have been admitted.
     fn hold_leases(&self, indexes: &[ClosedIndex], ts: Ts, asked_at: Recalls) {
         // A range that has just split off may be missing from the answer.
-        let is_whole = |index: &ClosedIndex| self.is_complete(&key::span_of_prefix(&index.prefix), ts);
+        let is_whole = |index: &ClosedIndex| self.is_complete(&txn_keys::span_of_prefix(&index.prefix), ts);
         for index in indexes.iter().filter(|index| index.is_leased && is_whole(index)) {
             self.observe(Ts(index.last_change));
             self.peers.read_leases.hold(&index.prefix, asked_at);
@@ -264,11 +264,11 @@ impl TxnDb {
 
     /// One span for each index of these keys that the meta leader leads, and that this node stores but has no read lease of.
     pub(super) fn unleased_at_meta_leader<'k>(&self, keys: impl Iterator<Item = &'k Key>) -> Vec<Span> {
-        let unleased = keys.filter(|key| !self.peers.read_leases.holds(key::index_prefix(key)));
+        let unleased = keys.filter(|key| !self.peers.read_leases.holds(txn_keys::index_prefix(key)));
         let is_led = |key: &Key| self.lead_of(key).peer().is_some_and(|peer| peer.epoch == 0);
         let mut remote: Vec<&Key> =
             unleased.filter(|key| is_led(key) && self.ranges().is_local(key)).collect();
-        remote.dedup_by_key(|key| key::index_prefix(key));
+        remote.dedup_by_key(|key| txn_keys::index_prefix(key));
         remote.into_iter().map(span_of).collect()
     }
 }
@@ -279,8 +279,8 @@ fn put_applied(range: &Descriptor, state: ApplyState) -> proto::Applied {
 
 /// The prefix of the index that holds a span, or that of all indexes.
 fn prefix_of(span: &Span) -> &[u8] {
-    match key::coverage(span) {
-        Coverage::Index(_) => key::index_prefix(&span.lo),
+    match txn_keys::coverage(span) {
+        Coverage::Index(_) => txn_keys::index_prefix(&span.lo),
         Coverage::All => ALL_INDEXES,
     }
 }
@@ -288,7 +288,7 @@ fn prefix_of(span: &Span) -> &[u8] {
 /// With the span of that index.
 fn index_of(span: &Span) -> (&[u8], Span) {
     let prefix = prefix_of(span);
-    (prefix, key::span_of_prefix(prefix))
+    (prefix, txn_keys::span_of_prefix(prefix))
 }
 
 /// The meta leader's half of `snapshot_from_meta_leader`.
@@ -373,7 +373,7 @@ fn unreadable_writes(db: &TxnDb, index: &Span, ts: Ts) -> Option<SpanSet> {
 
 /// The commits that a reader of an index has to wait for, and the unavailable ranges in which the others are stuck.
 fn blockers(db: &TxnDb, index: &Span, ts: Ts) -> (Vec<Arc<CommitSlot>>, RangeSet) {
-    let mut commits = db.participant.close_ts_for_span(index, key::coverage(index), ts);
+    let mut commits = db.participant.close_ts_for_span(index, txn_keys::coverage(index), ts);
     let (unavailable, mut stuck) = (db.unavailable_ranges(), RangeSet::new());
     if !unavailable.is_empty() {
         commits.retain(|commit| {
@@ -393,7 +393,7 @@ fn blockers(db: &TxnDb, index: &Span, ts: Ts) -> (Vec<Arc<CommitSlot>>, RangeSet
 /// Closes the whole index of a span, in all ranges that are led here and have no stuck commit. `None`: that takes a wait.
 pub(crate) fn try_close_here(db: &TxnDb, span: &Span, ts: Ts) -> Option<ClosedIndex> {
     let (prefix, index) = index_of(span);
-    let (coverage, generation) = (key::coverage(&index), db.peers.generation());
+    let (coverage, generation) = (txn_keys::coverage(&index), db.peers.generation());
     let (commits, stuck) = blockers(db, &index, ts);
     if !commits.is_empty() {
         return None;

@@ -8,8 +8,8 @@ use proto::ErrorCode;
 use storage::Ts;
 use storage::engine::{ApplyState, RangeId, Span};
 use storage::mvcc::TxnTag;
+use txn_buffer::{Expect, Position, Write};
 
-use crate::buffer::{Expect, Position, Write};
 use crate::commit::Work;
 use crate::lock::Modes;
 use crate::participant::cache::Newest;

@@ -19,11 +19,11 @@ use storage::Ts;
 use storage::engine::{
     ApplyState, Engine as _, RangeId, Snapshot as _, Span, btree_span, is_in_btree, reaches_btree,
 };
+use txn_keys::prefix_end;
 
 use super::sweep::WORTH_PART;
 use super::{Covered, History, record, stored};
 use crate::db::off_thread;
-use crate::key::prefix_end;
 use crate::large::spill::Pipeline;
 use crate::pins::{Pin, Pins};
 use crate::{Error, Result, TxnDb};

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
+use txn_keys::Padded;
 
-use crate::key::{self, Padded};
 use crate::participant::cache::Newest;
 
 const SHARDS: usize = 64;
@@ -36,7 +36,7 @@ pub(crate) struct CoveredKeys {
 
 impl Default for CoveredKeys {
     fn default() -> CoveredKeys {
-        CoveredKeys { shards: key::shards(SHARDS) }
+        CoveredKeys { shards: txn_keys::shards(SHARDS) }
     }
 }
 
@@ -45,8 +45,8 @@ impl CoveredKeys {
     pub(crate) fn note(&self, key: &[u8], newest: &Newest, deletes: bool) {
         let Some(row) = &newest.row else { return };
         let covered = Covered { bytes: (key.len() + row.len()) as u64, deletes: u64::from(deletes) };
-        let index = key::index_prefix(key);
-        let mut shard = self.shards[key::shard_of(key::hash(key), SHARDS)].0.lock();
+        let index = txn_keys::index_prefix(key);
+        let mut shard = self.shards[txn_keys::shard_of(txn_keys::hash(key), SHARDS)].0.lock();
         match shard.get_mut(index) {
             Some(known) => known.add(covered),
             None => drop(shard.insert(index.to_vec(), covered)),

@@ -8,7 +8,7 @@ use storage::engine::{AnyEngine, Engine as _, Iter, ReadMode, Snapshot, Space, S
 use storage::key::{prefix_span, table_prefix};
 use storage::mvcc;
 
-use crate::{Result, TxnDb, key};
+use crate::{Result, TxnDb};
 
 impl TxnDb {
     /// Compacts each index of the LSM tree that has much garbage, if the new files need at most `max_bytes`. Proposes nothing, so
@@ -34,7 +34,7 @@ impl TxnDb {
 fn first_index(engine: &AnyEngine, span: &Span) -> Result<Option<Span>> {
     let snapshot = engine.snapshot();
     let mut iter = snapshot.iter(Space::Data, span, ReadMode::Block)?;
-    Ok(iter.seek_ge(&span.lo)?.then(|| prefix_span(key::index_prefix(iter.key()))))
+    Ok(iter.seek_ge(&span.lo)?.then(|| prefix_span(txn_keys::index_prefix(iter.key()))))
 }
 
 /// The size of the versions that no reader can see; `None` if the others take more than `max_live` bytes.

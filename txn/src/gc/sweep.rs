@@ -9,10 +9,10 @@ use std::sync::Arc;
 
 use storage::engine::{Engine as _, Iter, ReadMode, Snapshot, Space, Span, WriteBatch, btree_span};
 use storage::{Ts, mvcc};
+use txn_keys::prefix_end;
 
 use super::Covered;
 use crate::db::off_thread;
-use crate::key::{self, prefix_end};
 use crate::{Result, TxnDb, distributed};
 
 /// An index is rewritten when this part of what has to be rewritten for it is garbage: a fifth.
@@ -74,7 +74,7 @@ impl TxnDb {
                     continue;
                 }
                 batch.delete_range(Space::Data, &part.lo, &part.hi);
-                left.extend(key::rest(span.clone(), part.hi));
+                left.extend(txn_keys::rest(span.clone(), part.hi));
             }
             if self.backend.replicate(route, || batch.clone()).await? {
                 rest = left;
@@ -124,7 +124,7 @@ impl TxnDb {
         let (mut rest, safe) = (Some(span.clone()), self.gc.lock().stored());
         while let Some(span) = rest.take() {
             let (_, part) = self.backend.first_part(&span)?;
-            rest = key::rest(span, distributed::sweep::at_leader(self, part, safe).await?);
+            rest = txn_keys::rest(span, distributed::sweep::at_leader(self, part, safe).await?);
         }
         Ok(())
     }

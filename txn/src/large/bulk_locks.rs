@@ -11,13 +11,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use txn_buffer::run::Run;
+
 use super::Large;
-use crate::buffer::run::Run;
 use crate::db::off_thread;
 use crate::distributed::large::bulk_locks as remote;
 use crate::lock::wait::{await_end, within};
 use crate::lock::{LockMode, Modes};
-use crate::{Error, Key, Result, TxnDb, key};
+use crate::{Error, Key, Result, TxnDb};
 
 /// A run that is locked on all nodes that have to know, until this is dropped.
 pub(crate) struct BulkLock {
@@ -137,7 +138,7 @@ async fn shared_with(
 /// The first new key of an index that this node leads, and that another transaction has written.
 fn first_in_spill_area(db: &TxnDb, other: &Large, run: &Run, index: usize) -> Result<Option<Key>> {
     let Some(first) = run.new_keys(index).next() else { return Ok(None) };
-    let index_span = key::span_of_prefix(key::index_prefix(first));
+    let index_span = txn_keys::span_of_prefix(txn_keys::index_prefix(first));
     let (snapshot, mut keys) = (db.backend.snapshot(), run.new_keys(index).peekable());
     for span in other.spans().iter().filter(|span| span.meets(&index_span)) {
         let mut entries = other.writes().search(&snapshot, span)?;

@@ -4,10 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Included, Unbounded};
 
 use storage::engine::Span;
+use txn_buffer::Position;
 
 use super::spill_area::Kind;
-use crate::buffer::Position;
-use crate::key;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Contents {
@@ -50,7 +49,7 @@ impl Contents {
     /// Writes of these keys, ascending, may change rows, or write a key again.
     pub(super) fn include_changes<'k>(&mut self, keys: impl Iterator<Item = &'k [u8]>) {
         let mut last: &[u8] = &[];
-        for index in keys.map(key::index_prefix) {
+        for index in keys.map(txn_keys::index_prefix) {
             if std::mem::replace(&mut last, index) != index {
                 self.mixed_indexes.insert(index.to_vec());
             }
@@ -60,7 +59,7 @@ impl Contents {
     /// The prefixes of all indexes that it has entries of, and whether those are writes.
     pub(super) fn indexes(&self) -> BTreeSet<(Vec<u8>, bool)> {
         let of_kind = |kind: Kind| {
-            self.of(kind).0.keys().map(move |lo| (key::index_prefix(lo).to_vec(), kind == Kind::Writes))
+            self.of(kind).0.keys().map(move |lo| (txn_keys::index_prefix(lo).to_vec(), kind == Kind::Writes))
         };
         Kind::ALL.into_iter().flat_map(of_kind).collect()
     }
@@ -78,7 +77,7 @@ impl Contents {
 
     /// Whether all writes of the index that `span` is of are new rows and entries, each key once.
     pub(super) fn only_loads(&self, span: &Span) -> bool {
-        !self.mixed_indexes.contains(key::index_prefix(&span.lo))
+        !self.mixed_indexes.contains(txn_keys::index_prefix(&span.lo))
     }
 
     /// Whether a spill lies between two writes.
@@ -130,7 +129,7 @@ mod tests {
     fn keys_share_a_span_with_their_neighbours_and_with_no_others() {
         let mut contents = Contents::default();
         for keys in [&["ac", "ae", "cc"][..], &["ab", "cx"], &["ad"]] {
-            contents.include(Kind::Writes, keys.iter(), |key| key::span_of_prefix(&key[..1]));
+            contents.include(Kind::Writes, keys.iter(), |key| txn_keys::span_of_prefix(&key[..1]));
         }
         let (writes, span) =
             (contents.of(Kind::Writes), |lo: &str, hi: &str| Span { lo: lo.into(), hi: hi.into() });

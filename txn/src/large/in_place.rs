@@ -21,14 +21,14 @@ use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use parking_lot::RwLock;
 use storage::Ts;
 use storage::engine::{AnySnapshot, ReadMode, Snapshot as _, Span};
+use txn_buffer::{Expect, Position, Write};
 
 use super::Large;
 use super::contents::Extent;
 use super::spill_area::Layout;
-use crate::buffer::{Expect, Position, Write};
 use crate::participant::decode;
 use crate::view::Overlay;
-use crate::{Ingest, Key, Result, Transaction, TxnDb, TxnOptions, key};
+use crate::{Ingest, Key, Result, Transaction, TxnDb, TxnOptions};
 
 /// The keys of a table that a transaction has just created, truncated or begun to rewrite.
 #[derive(Clone)]
@@ -130,7 +130,7 @@ impl Transaction {
         let mut in_place = large.in_place.write();
         in_place.runs.push((at, ingest.view().ts()));
         for keys in spans {
-            let index = key::span_of_prefix(key::index_prefix(&keys.lo));
+            let index = txn_keys::span_of_prefix(txn_keys::index_prefix(&keys.lo));
             in_place.extent.add(keys, &index);
         }
         Ok(ingest)

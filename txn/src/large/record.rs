@@ -13,12 +13,12 @@
 use storage::engine::{AnySnapshot, Direction, ReadMode, Space, Span, WriteBatch};
 use storage::mvcc::{TxnTag, Version, push_suffix, push_version};
 use storage::{Error, Result, Ts};
+use txn_keys::cursor::Cursor;
+use txn_keys::span_of_prefix;
 
 use super::Large;
 use super::contents::{Contents, Extent};
 use super::spill_area::{Kind, Layout};
-use crate::key::cursor::Cursor;
-use crate::key::span_of_prefix;
 use crate::participant::RANGE;
 
 #[derive(Clone, Debug, PartialEq, Eq)]

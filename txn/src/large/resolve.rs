@@ -19,7 +19,7 @@ use crate::backend::QUEUE_PAUSE;
 use crate::db::off_thread;
 use crate::distributed::large::{self as gateways, Step};
 use crate::outage::RangeSet;
-use crate::{Error, Result, TxnDb, key};
+use crate::{Error, Result, TxnDb};
 
 /// Puts the end of a transaction onto the background: called when its record has been decided, or when it is aborted.
 pub(crate) fn finish_later(db: &Arc<TxnDb>, large: &Arc<Large>) {
@@ -102,7 +102,7 @@ async fn move_available(db: &Arc<TxnDb>, large: &Arc<Large>, ts: Ts) -> Result<V
                 Ok(moved) => moved?,
                 Err(_) => {
                     skipped.push(part.clone());
-                    key::rest(span.clone(), part.hi.clone())
+                    txn_keys::rest(span.clone(), part.hi.clone())
                 }
             };
             if rest.as_ref().is_some_and(|rest| span.lo < rest.lo && part.contains(&rest.lo)) {
@@ -216,7 +216,7 @@ async fn remove_available(db: &TxnDb, large: &Large, spans: Vec<(Kind, Span)>) -
         let mut rest = Some(span);
         while let Some(span) = rest {
             let (route, part) = db.backend.first_part(&span)?;
-            rest = key::rest(span, part.hi.clone());
+            rest = txn_keys::rest(span, part.hi.clone());
             by_range.entry((route.range, route.version)).or_default().push((kind, part));
         }
     }

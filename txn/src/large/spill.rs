@@ -9,16 +9,16 @@ use std::sync::Arc;
 use futures::future::BoxFuture;
 use rustc_hash::FxHashMap;
 use storage::engine::WriteBatch;
+use txn_buffer::{Buffer, Expect, Position, Write};
 
 use super::files::Files;
 use super::spill_area::{Kind, Layout};
 use super::{Large, Phase, record, spill_area};
 use crate::backend::{QUEUE_PAUSE, Rejected};
-use crate::buffer::{Buffer, Expect, Position, Write};
 use crate::db::off_thread;
 use crate::participant::RANGE;
 use crate::transaction::Hold;
-use crate::{Error, Key, Result, Transaction, TxnDb, distributed, key};
+use crate::{Error, Key, Result, Transaction, TxnDb, distributed};
 
 /// Proposals in flight at once.
 const PIPELINE: usize = 4;
@@ -150,7 +150,7 @@ fn write_buffer(
     let mut spill_area_keys = large.writes().keys();
     let mut value = Vec::new();
     while let Some((first, _)) = keys.peek() {
-        let index = key::index_prefix(first).to_vec();
+        let index = txn_keys::index_prefix(first).to_vec();
         files.write(&mut |file| {
             while let Some((key, writes)) = keys.next_if(|(key, _)| key.starts_with(&index)) {
                 // Newest first: so the spill area's keys ascend.

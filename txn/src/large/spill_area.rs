@@ -23,10 +23,10 @@ use storage::engine::{
     AnyIter, AnySnapshot, Direction, Iter, Op, ReadMode, Snapshot, Space, Span, WriteBatch,
 };
 use storage::{Error, Result, Ts};
+use txn_buffer::{Expect, Position, Write};
+use txn_keys::{prefix_end, span_of_prefix};
 
 use crate::Key;
-use crate::buffer::{Expect, Position, Write};
-use crate::key::{prefix_end, span_of_prefix};
 use crate::lock::{LockMode, Modes};
 use crate::participant::RANGE;
 use crate::transaction::{Hold, Require};

@@ -5,23 +5,24 @@ use std::sync::Arc;
 
 use storage::Ts;
 use storage::engine::{Direction, ReadMode, Span};
+use txn_buffer::key_changes;
+use txn_buffer::{Expect, Write};
 
 use super::Large;
 use super::spill_area::{Kind, Spilled};
-use crate::buffer::{Expect, Write};
 use crate::commit::{check_required, check_write};
 use crate::db::off_thread;
 use crate::injected::Bug;
 use crate::ordered::OrderedReads;
 use crate::transaction::Require;
-use crate::{Key, Result, TxnDb, key, key_changes};
+use crate::{Key, Result, TxnDb};
 
 /// Waits for the commits that have come to a span before the fence.
 pub(crate) async fn await_earlier_commits(db: &TxnDb, large: &Large, span: &Span) -> Result<()> {
     if db.participant.injected.has(Bug::LargeUnfenced) {
         return Ok(());
     }
-    for commit in db.participant.inflight.slots_in(span, key::coverage(span)) {
+    for commit in db.participant.inflight.slots_in(span, txn_keys::coverage(span)) {
         db.await_release(&commit, &|| !commit.is_done(), &|key| span.contains(key)).await?;
     }
     // The client of an earlier one may have left while its record was in flight.

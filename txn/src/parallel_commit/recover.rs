@@ -14,11 +14,11 @@ use cluster::SpanSet;
 use cluster::keys::META;
 use storage::engine::{Op, RangeId, Space};
 use storage::{Ts, mvcc};
+use txn_keys::span_of_prefix;
 
 use super::record::{self, Lock, Record};
 use super::{CommitMetadata, take_back, undo_writes};
 use crate::injected::Bug;
-use crate::key::span_of_prefix;
 use crate::{Error, Key, Result, TxnDb};
 
 /// How long a new lease waits for its placed ranges before it serves without some, and how often it looks.

@@ -2,11 +2,11 @@
 
 use storage::engine::{AnyEngine, Engine as _, Op, ReadMode, Snapshot as _, Space, WriteBatch};
 use storage::mvcc;
+use txn_keys::LOCAL_BYTE;
 
 use super::record::{self, Record};
 use super::recover;
 use crate::TxnDb;
-use crate::key::LOCAL_BYTE;
 
 /// One batch in flight. Of what a batch does the last in this list says which step it is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -11,8 +11,8 @@
 //! earlier reader did: it lies before its load in the one order of all SeqCst operations.
 
 use storage::Ts;
+use txn_keys::{Coverage, Padded};
 
-use crate::key::{self, Coverage, Padded};
 use crate::sync::{AtomicU64, SeqCst};
 
 const POINTS: usize = 4096;
@@ -29,19 +29,19 @@ impl HighWater {
         HighWater {
             floor: Padded::default(),
             points: (0..POINTS).map(|_| AtomicU64::new(0)).collect(),
-            indexes: key::shards(INDEXES),
+            indexes: txn_keys::shards(INDEXES),
         }
     }
 
     /// A read of the key with this hash is about to be served at `ts`.
     pub(crate) fn raise_key(&self, hash: u64, ts: Ts) {
-        raise(&self.points[key::shard_of(hash, POINTS)], ts);
+        raise(&self.points[txn_keys::shard_of(hash, POINTS)], ts);
     }
 
     /// A scan is about to be served at `ts`.
     pub(crate) fn raise_span(&self, coverage: Coverage, ts: Ts) {
         match coverage {
-            Coverage::Index(prefix) => raise(&self.indexes[key::shard_of(prefix, INDEXES)].0, ts),
+            Coverage::Index(prefix) => raise(&self.indexes[txn_keys::shard_of(prefix, INDEXES)].0, ts),
             Coverage::All => self.raise_floor(ts),
         }
     }
@@ -52,8 +52,8 @@ impl HighWater {
 
     /// A commit of this key must be later than this.
     pub(crate) fn of(&self, hash: u64, prefix_hash: u64) -> Ts {
-        let point = self.points[key::shard_of(hash, POINTS)].load(SeqCst);
-        let index = self.indexes[key::shard_of(prefix_hash, INDEXES)].0.load(SeqCst);
+        let point = self.points[txn_keys::shard_of(hash, POINTS)].load(SeqCst);
+        let index = self.indexes[txn_keys::shard_of(prefix_hash, INDEXES)].0.load(SeqCst);
         Ts(point.max(index).max(self.floor.0.load(SeqCst)))
     }
 
@@ -78,7 +78,7 @@ mod tests {
     #[test]
     fn every_kind_of_read_raises_the_mark_of_the_keys_it_covers() {
         let marks = HighWater::new();
-        let (a, index) = (key::hash(b"a"), key::hash(b"index"));
+        let (a, index) = (txn_keys::hash(b"a"), txn_keys::hash(b"index"));
         assert_eq!(marks.of(a, index), Ts(0));
         marks.raise_key(a, Ts(5));
         marks.raise_key(a, Ts(3));
@@ -86,7 +86,7 @@ mod tests {
         marks.raise_span(Coverage::Index(index), Ts(7));
         assert_eq!(marks.of(a, index), Ts(7));
         marks.raise_span(Coverage::All, Ts(9));
-        assert_eq!(marks.of(key::hash(b"elsewhere"), key::hash(b"other")), Ts(9));
+        assert_eq!(marks.of(txn_keys::hash(b"elsewhere"), txn_keys::hash(b"other")), Ts(9));
         assert_eq!(marks.highest(), Ts(9));
     }
 }

@@ -26,8 +26,8 @@ use rustc_hash::FxHashMap;
 use storage::Ts;
 use storage::engine::{RangeId, Span};
 use tokio::sync::{Notify, oneshot};
+use txn_keys::{Coverage, Key, Padded};
 
-use crate::key::{self, Coverage, Key, Padded};
 use crate::sync::{AtomicBool, AtomicU64, AtomicUsize, Mutex, SeqCst, spin_loop, yield_now};
 
 const SHARDS: usize = 256;
@@ -217,7 +217,7 @@ pub(crate) struct InFlight {
 
 impl InFlight {
     pub(crate) fn new() -> InFlight {
-        InFlight { shards: key::shards(SHARDS), indexes: key::shards(INDEXES) }
+        InFlight { shards: txn_keys::shards(SHARDS), indexes: txn_keys::shards(INDEXES) }
     }
 
     /// Publishes `slot` under `key`, or queues it: then the receiver fires when it is published.
@@ -286,7 +286,7 @@ impl InFlight {
 
     /// A commit of `key` that a reader at `ts` has to wait for.
     pub(crate) fn blocker(&self, hash: u64, key: &[u8], ts: Ts) -> Option<Arc<CommitSlot>> {
-        let shard = &self.shards[key::shard_of(hash, SHARDS)].0;
+        let shard = &self.shards[txn_keys::shard_of(hash, SHARDS)].0;
         if shard.entries.load(SeqCst) == 0 {
             return None;
         }
@@ -314,7 +314,7 @@ impl InFlight {
     /// All commits that hold a latch in `span`.
     pub(crate) fn slots_in(&self, span: &Span, coverage: Coverage) -> Vec<Arc<CommitSlot>> {
         if let Coverage::Index(prefix) = coverage
-            && self.indexes[key::shard_of(prefix, INDEXES)].0.load(SeqCst) == 0
+            && self.indexes[txn_keys::shard_of(prefix, INDEXES)].0.load(SeqCst) == 0
         {
             return Vec::new();
         }
@@ -370,11 +370,11 @@ impl InFlight {
     }
 
     fn shard(&self, key: &[u8]) -> &Shard {
-        &self.shards[key::shard_of(key::hash(key), SHARDS)].0
+        &self.shards[txn_keys::shard_of(txn_keys::hash(key), SHARDS)].0
     }
 
     fn index(&self, key: &[u8]) -> &AtomicUsize {
-        &self.indexes[key::shard_of(key::hash(key::index_prefix(key)), INDEXES)].0
+        &self.indexes[txn_keys::shard_of(txn_keys::hash(txn_keys::index_prefix(key)), INDEXES)].0
     }
 }
 
@@ -447,7 +447,7 @@ mod tests {
     }
 
     fn blocked(map: &InFlight, k: &Key, ts: u64) -> bool {
-        map.blocker(key::hash(k), k, Ts(ts)).is_some()
+        map.blocker(txn_keys::hash(k), k, Ts(ts)).is_some()
     }
 
     #[test]
@@ -489,12 +489,12 @@ mod tests {
         let (inside, slot) = (Key::from(prefix), CommitSlot::new());
         slot.stamp(Ts(10));
         assert!(map.latch(&inside, &slot).is_none());
-        assert_eq!(map.blockers_in(&span, key::coverage(&span), Ts(10)).len(), 1);
-        assert_eq!(map.blockers_in(&span, key::coverage(&span), Ts(9)).len(), 0);
+        assert_eq!(map.blockers_in(&span, txn_keys::coverage(&span), Ts(10)).len(), 1);
+        assert_eq!(map.blockers_in(&span, txn_keys::coverage(&span), Ts(9)).len(), 0);
         let other = storage::key::prefix_span(&storage::key::table_prefix(8, 0));
-        assert_eq!(map.blockers_in(&other, key::coverage(&other), Ts(10)).len(), 0);
+        assert_eq!(map.blockers_in(&other, txn_keys::coverage(&other), Ts(10)).len(), 0);
         let all = Span { lo: vec![], hi: vec![] };
-        assert_eq!(map.blockers_in(&all, key::coverage(&all), Ts(10)).len(), 1);
+        assert_eq!(map.blockers_in(&all, txn_keys::coverage(&all), Ts(10)).len(), 1);
     }
 
     #[test]

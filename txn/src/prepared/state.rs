@@ -22,11 +22,12 @@ use cluster::keys::{SLOTS_SID, user_tables};
 use storage::Ts;
 use storage::engine::Span;
 use storage::key::{prefix_span, split_table_prefix, table_prefix};
+use txn_buffer::key_changes;
+use txn_buffer::{Expect, Position, Write};
 
-use crate::buffer::{Expect, Position, Write};
 use crate::lock::Modes;
 use crate::transaction::{MayChange, Require, RequiredSpan};
-use crate::{Error, Key, Result, Transaction, key_changes};
+use crate::{Error, Key, Result, Transaction};
 
 const VERSION: u8 = 1;
 const VERSION_WITH_READS: u8 = 2;

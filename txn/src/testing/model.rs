@@ -22,7 +22,7 @@ use super::{TestNode, pause};
 use crate::injected::Bug;
 use crate::{
     Direction, Error, Isolation, Key, KvBlock, Limits, LockMode, Span, Transaction, TxnDb, TxnOptions,
-    WaitPolicy, key,
+    WaitPolicy,
 };
 
 const KEYS: usize = 6;
@@ -97,7 +97,7 @@ impl History {
 
     /// Records a result.
     fn note(&mut self, ts: Ts, row: &[u8]) {
-        self.trace = mix(self.trace, &[ts.0, key::hash(row)]);
+        self.trace = mix(self.trace, &[ts.0, txn_keys::hash(row)]);
     }
 
     /// Finds out how the commits have ended that the end of a process left without a result: a marker that is there says when.

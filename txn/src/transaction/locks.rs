@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use storage::Ts;
+use txn_keys::Key;
 
 use super::required::Require;
-use crate::key::Key;
 use crate::lock::Modes;
 use crate::lock::acquire::Grant;
 use crate::lock::object::LockObject;

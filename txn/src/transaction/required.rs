@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use storage::Ts;
 use storage::engine::Span;
+use txn_keys::hash;
 
 use crate::commit::check_span;
 use crate::injected::Bug;
-use crate::key::hash;
 use crate::{Error, Key, Result, Transaction, TxnDb};
 
 /// A required read: what must still hold when the transaction commits.

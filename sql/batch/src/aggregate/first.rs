@@ -3,11 +3,7 @@
 //! The new groups of a batch get the next numbers, so their values are appended. Among themselves they are numbered in
 //! any order: keys whose hashes collide come last.
 
-use crate::Oid;
-use crate::SqlError;
 use crate::column::arrow_type;
-use crate::resources::error::to_df;
-use crate::types::TypeRef;
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, BooleanArray, UInt32Array, new_empty_array};
 use datafusion::arrow::compute::{concat, take};
 use datafusion::arrow::datatypes::DataType;
@@ -16,6 +12,10 @@ use datafusion::logical_expr::function::AccumulatorArgs;
 use datafusion::logical_expr::{
     Accumulator, AggregateUDF, AggregateUDFImpl, EmitTo, GroupsAccumulator, Signature, Volatility,
 };
+use sql_runtime::resources::error::to_df;
+use sql_types::Oid;
+use sql_types::SqlError;
+use sql_types::types::TypeRef;
 use std::sync::Arc;
 
 /// The function for a column of type `ty`.

@@ -2,8 +2,6 @@
 
 use super::numeric::selection_mask;
 use super::one::{Grouped, OneGroup};
-use crate::resources::error::to_df;
-use crate::{Oid, SqlError};
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, BooleanArray, Float32Array, Float64Array};
 use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Float64Type};
 use datafusion::common::Result as DfResult;
@@ -12,6 +10,8 @@ use datafusion::logical_expr::{
     Accumulator, AggregateUDF, AggregateUDFImpl, EmitTo, GroupsAccumulator, Signature, Volatility,
 };
 use sql_functions::aggregate::{FloatWork, Moments};
+use sql_runtime::resources::error::to_df;
+use sql_types::{Oid, SqlError};
 use std::sync::Arc;
 
 /// The aggregate over a column of float8, if it is one of these; `returns` is float4 or float8.

@@ -4,8 +4,6 @@ use super::first::First;
 use super::float::FloatAggregate;
 use super::spread::ExactSpread;
 use super::{exact_spread, first, float_aggregate, numeric_aggregate};
-use crate::Oid;
-use crate::types::TypeRef;
 use datafusion::functions_aggregate::bit_and_or_xor::{bit_and_udaf, bit_or_udaf, bit_xor_udaf};
 use datafusion::functions_aggregate::bool_and_or::{bool_and_udaf, bool_or_udaf};
 use datafusion::functions_aggregate::count::count_udaf;
@@ -14,6 +12,8 @@ use datafusion::functions_aggregate::sum::sum_udaf;
 use datafusion::logical_expr::AggregateUDF;
 use serde::{Deserialize, Serialize};
 use sql_functions::aggregate::Spread;
+use sql_types::Oid;
+use sql_types::types::TypeRef;
 use std::sync::Arc;
 
 const SPREADS: [&str; 4] = ["var_samp", "var_pop", "stddev_samp", "stddev_pop"];

@@ -1,11 +1,7 @@
 //! sum, min and max of numeric, and sum of bigint, over columns: integers as long as the values are short.
 
 use super::one::{Grouped, OneGroup, places};
-use crate::Result;
 use crate::decimal::{NumericBuilder, Numerics, compare_units, count, units};
-use crate::resources::error::to_df;
-use crate::types::Numeric;
-use crate::types::numeric::units::{POWERS, Units};
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, BooleanArray};
 use datafusion::arrow::buffer::{BooleanBuffer, NullBuffer};
 use datafusion::arrow::compute::nullif;
@@ -16,6 +12,10 @@ use datafusion::logical_expr::{
     Accumulator, AggregateUDF, AggregateUDFImpl, EmitTo, GroupsAccumulator, Signature, Volatility,
 };
 use rustc_hash::FxHashMap;
+use sql_runtime::resources::error::to_df;
+use sql_types::Result;
+use sql_types::types::Numeric;
+use sql_types::types::numeric::units::{POWERS, Units};
 use std::cmp::Ordering;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -1,11 +1,11 @@
 //! A call without GROUP BY: any accumulator of groups, with one group.
 
-use crate::resources::error::{from_df, to_df};
 use datafusion::arrow::array::{Array, ArrayRef};
 use datafusion::common::Result as DfResult;
 use datafusion::logical_expr::{Accumulator, EmitTo, GroupsAccumulator};
 use datafusion::scalar::ScalarValue;
 use parking_lot::Mutex;
+use sql_runtime::resources::error::{from_df, to_df};
 use std::fmt;
 
 /// An accumulator that can be notified of groups without rows.

@@ -8,7 +8,6 @@ use super::partial::ChunkedGroups;
 use super::{Call, HashedGroups};
 use crate::leaf::adapt_df;
 use crate::measure::OutputMetrics;
-use crate::resources::engine::LowMemory;
 use crate::size::{BATCH_BYTES, bytes_of_rows, compacted, held_bytes, split_by};
 use crate::sort::Sorter;
 use crate::spill::streamed_in_order;
@@ -27,6 +26,7 @@ use datafusion::physical_plan::metrics::{ExecutionPlanMetricsSet, MetricsSet};
 use datafusion::physical_plan::{ChildrenPropertiesMode, InputOrderMode, ReplaceChildrenOptions};
 use datafusion::prelude::SessionConfig;
 use futures::{Stream, StreamExt, TryStreamExt, stream};
+use sql_runtime::resources::engine::LowMemory;
 use std::sync::Arc;
 
 /// The states and the results are estimated at this many times the input, plus this many bytes for each row and call.

@@ -4,9 +4,6 @@
 use super::numeric::{Sums, selection_mask};
 use super::one::{Grouped, OneGroup};
 use crate::decimal::{NumericBuilder, Numerics, units};
-use crate::resources::error::to_df;
-use crate::types::numeric::units::Units;
-use crate::{Result, SqlError};
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, BooleanArray, Int64Array};
 use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Int64Type};
 use datafusion::common::Result as DfResult;
@@ -15,6 +12,9 @@ use datafusion::logical_expr::{
     Accumulator, AggregateUDF, AggregateUDFImpl, EmitTo, GroupsAccumulator, Signature, Volatility,
 };
 use sql_functions::aggregate::Spread;
+use sql_runtime::resources::error::to_df;
+use sql_types::types::numeric::units::Units;
+use sql_types::{Result, SqlError};
 use std::sync::Arc;
 
 /// The aggregate over a column of bigint or numeric.

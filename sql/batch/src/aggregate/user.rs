@@ -1,12 +1,12 @@
 //! User-defined aggregates: a value that a function folds the rows into.
 
-use crate::bind::{BindContext, ParamTypes, aggregate_steps};
 use crate::env::QueryEnv;
-use crate::expr::{Compiled, compile};
-use crate::ir::Expr;
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result};
+use sql_bind::bind::{BindContext, ParamTypes, aggregate_steps};
+use sql_catalog::ir::Expr;
 use sql_functions::{self, AggregateKernel, AggregateState, KernelContext};
+use sql_plan::expr::{Compiled, compile};
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result};
 use std::sync::Arc;
 
 /// What computes a call of an aggregate, PostgreSQL's or a user-defined one; `None` when it is not built.

@@ -1,7 +1,8 @@
 //! Finds the key ranges of a table that need new segments.
 
-use crate::table::{Columnar, ColumnarFormat, TableCodec};
-use crate::{Result, txn_error};
+use sql_catalog::txn_error;
+use sql_plan::table::{Columnar, ColumnarFormat, TableCodec};
+use sql_types::Result;
 use std::sync::Arc;
 use storage::engine::Span;
 use storage::engine::lsm::{Copies, Segment};

@@ -1,9 +1,9 @@
 //! Chooses the paths of a jsonb column that a segment stores as columns of their own.
 
-use crate::Oid;
-use crate::table::{PathColumn, PathForm};
-use crate::types::jsonb::Value;
 use datafusion::arrow::array::{Array, ArrayRef, AsArray};
+use sql_plan::table::{PathColumn, PathForm};
+use sql_types::Oid;
+use sql_types::types::jsonb::Value;
 use std::collections::BTreeMap;
 
 /// Documents of each batch that are looked at, and the members of each object.

@@ -2,9 +2,9 @@
 //! scale s, as their units; those take a fraction of the bytes.
 
 use crate::decimal::units;
-use crate::resources::error::from_df;
-use crate::{Oid, Result};
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, BinaryViewArray, Int64Array};
+use sql_runtime::resources::error::from_df;
+use sql_types::{Oid, Result};
 use std::sync::Arc;
 
 /// The format of values that are stored as they are.

@@ -1,13 +1,13 @@
 //! The input of a broadcast. `BroadcastExec` holds all of it in memory without asking the pool, and takes a panic for its end.
 
 use crate::leaf::adapt_df;
-use crate::resources::error::to_df;
 use crate::wrap::{Plan, Wrapping};
-use crate::{SqlError, SqlState};
 use datafusion::common::Result as DfResult;
 use datafusion::execution::memory_pool::{MemoryLimit, MemoryPool};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use futures::StreamExt;
+use sql_runtime::resources::error::to_df;
+use sql_types::{SqlError, SqlState};
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 

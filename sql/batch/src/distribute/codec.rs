@@ -14,13 +14,11 @@ use crate::barrier::Forget;
 use crate::env::QueryEnv;
 use crate::evaluate::Evaluate;
 use crate::in_order::InOrder;
-use crate::resources::error::to_df;
 use crate::scan::{ScanExec, push_top_k};
 use crate::sort::{ExternalSort, Merge};
 use crate::spill::{Spill, Table};
 use crate::width::WidthCheck;
 use crate::wrap::{self, Plan, WrapExec, Wrapping};
-use crate::{SqlError, SqlState};
 use bytes::Bytes;
 use cluster::proto::tasks::{Operator, operator::Kind};
 use datafusion::arrow::datatypes::Schema;
@@ -38,6 +36,8 @@ use datafusion_proto::physical_plan::{
 };
 use datafusion_proto::protobuf::{self, PhysicalExprNode, PhysicalPlanNode};
 use prost::Message;
+use sql_runtime::resources::error::to_df;
+use sql_types::{SqlError, SqlState};
 use std::sync::Arc;
 
 type Expr = Arc<dyn PhysicalExpr>;

@@ -8,12 +8,8 @@ use super::deferred::DeferredStages;
 use super::service::{TaskService, ended, panicked};
 use super::shares::Shares;
 use crate::env::QueryEnv;
-use crate::info::effects::Effect;
-use crate::remote::{Workers, broken, decode_report};
-use crate::resources::error::{from_df, to_df};
 use crate::store::{from_ipc, to_ipc};
 use crate::wrap::Plan;
-use crate::{Result, SqlError, SqlState};
 use bytes::Bytes;
 use cluster::proto::tasks::{
     Execute, Partition, Request, Response, SetPlan, Task, execute::Head, request, response,
@@ -32,6 +28,10 @@ use futures::future::{BoxFuture, ready};
 use futures::stream::{self, BoxStream};
 use futures::{FutureExt, StreamExt, TryStreamExt};
 use http::HeaderMap;
+use sql_runtime::remote::{Workers, broken, decode_report};
+use sql_runtime::resources::error::{from_df, to_df};
+use sql_state::info::effects::Effect;
+use sql_types::{Result, SqlError, SqlState};
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use tokio::sync::mpsc;

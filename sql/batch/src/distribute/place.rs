@@ -16,7 +16,6 @@ use super::shares::Shares;
 use crate::env::QueryEnv;
 use crate::estimate::Estimates;
 use crate::in_order::InOrder;
-use crate::resources::engine::Threads;
 use crate::scan::ScanExec;
 use crate::wrap::{self, Plan, Wrapping};
 use alignment::Alignment;
@@ -38,6 +37,7 @@ use datafusion::physical_plan::{
     ChildrenPropertiesMode, ExecutionPlanProperties, Partitioning, ReplaceChildrenOptions,
 };
 use datafusion_distributed::{NetworkCoalesceExec, NetworkShuffleExec};
+use sql_runtime::resources::engine::Threads;
 use std::sync::Arc;
 
 pub(super) struct Rules {

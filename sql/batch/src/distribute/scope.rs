@@ -1,23 +1,23 @@
 //! Whether a statement may use other nodes: they see committed rows and catalog entries at its snapshot, and nothing else.
 
 use super::service::{TaskService, close_timestamp};
-use crate::access::ExecContext;
-use crate::catalog::{CatalogSnapshot, Change, Descriptor};
 use crate::env::QueryEnv;
-use crate::ir::{Expr, ExprKind, Query, Rewrite, rewrite};
-use crate::node::SqlNode;
-use crate::plan::{Plan, is_follower_safe_expr};
-use crate::remote::{Peer, Workers, is_of_node, with_catalog};
-use crate::settings::ReadFrom;
-use crate::table::TableCodec;
-use crate::types::TypeRef;
-use crate::types::scalar::is_oid_like;
 use crate::width::WideRows;
-use crate::words::TableMethod;
-use crate::{Oid, Result, SqlError, SqlState};
 use bytes::Bytes;
 use cluster::proto::follower::Snapshot;
 use cluster::proto::tasks::{request, response};
+use sql_catalog::catalog::{CatalogSnapshot, Change, Descriptor};
+use sql_catalog::ir::{Expr, ExprKind, Query, Rewrite, rewrite};
+use sql_catalog::settings::ReadFrom;
+use sql_plan::plan::{Plan, is_follower_safe_expr};
+use sql_plan::table::TableCodec;
+use sql_runtime::access::ExecContext;
+use sql_runtime::node::SqlNode;
+use sql_runtime::remote::{Peer, Workers, is_of_node, with_catalog};
+use sql_syntax::words::TableMethod;
+use sql_types::types::TypeRef;
+use sql_types::types::scalar::is_oid_like;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use storage::Ts;

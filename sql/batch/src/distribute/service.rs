@@ -4,13 +4,8 @@
 
 use super::shares::cut_keys;
 use super::worker::OpenQuery;
-use crate::cancel::{CancelToken, QueryGuard};
 use crate::env::{GivenRows, QueryEnv};
-use crate::node::SqlNode;
-use crate::remote::{Origin, Reader, TaskHost, Workers, broken, encode_report, snapshot_of};
 use crate::requests::SessionRequests;
-use crate::resources::threads::Priority;
-use crate::{Result, SqlError, SqlState, txn_error};
 use bytes::Bytes;
 use cluster::proto::follower::{Empty, Snapshot};
 use cluster::proto::tasks::{Cut, Keys, Open, Request, Response, request, response};
@@ -19,6 +14,12 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use prost::Message;
 use rustc_hash::FxHashMap;
+use sql_catalog::cancel::{CancelToken, QueryGuard};
+use sql_catalog::txn_error;
+use sql_runtime::node::SqlNode;
+use sql_runtime::remote::{Origin, Reader, TaskHost, Workers, broken, encode_report, snapshot_of};
+use sql_runtime::resources::threads::Priority;
+use sql_types::{Result, SqlError, SqlState};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;

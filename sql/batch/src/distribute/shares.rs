@@ -6,12 +6,13 @@
 use super::scope::Scope;
 use crate::env::QueryEnv;
 use crate::scan::{Piece, ScanExec};
-use crate::table::TableCodec;
-use crate::{Result, txn_error};
 use bytes::Bytes;
 use cluster::proto::tasks::{Cut, request, response};
 use futures::future::join_all;
 use rustc_hash::FxHashMap;
+use sql_catalog::txn_error;
+use sql_plan::table::TableCodec;
+use sql_types::Result;
 use std::sync::Arc;
 use storage::engine::Span;
 use storage::key::KeyKind;

@@ -4,20 +4,20 @@
 
 use super::scope::{can_close, closed_snapshot};
 use super::service::{TaskService, on_query_threads};
-use crate::access::ExecContext;
-use crate::cancel::CancelToken;
-use crate::catalog::CatalogSnapshot;
-use crate::node::SqlNode;
-use crate::remote::{Origin, Peer, Reader, context_of};
-use crate::resources::threads::Priority;
-use crate::table::TableCodec;
-use crate::{Oid, Result};
 use bytes::Bytes;
 use cluster::proto::follower::{Context, Snapshot, Transaction};
 use cluster::proto::tasks::{self as proto, request, response};
 use futures::future::join_all;
 use sql_ann::Effort;
+use sql_catalog::cancel::CancelToken;
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_plan::table::TableCodec;
+use sql_runtime::access::ExecContext;
+use sql_runtime::node::SqlNode;
+use sql_runtime::remote::{Origin, Peer, Reader, context_of};
+use sql_runtime::resources::threads::Priority;
 use sql_runtime::vector_index::{SearchRequest, VectorSearch};
+use sql_types::{Oid, Result};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use storage::Ts;

@@ -1,10 +1,10 @@
 //! A network boundary of a distributed plan: the stage below it, its nodes, and what they have sent.
 
 use super::Printer;
-use crate::Result;
-use crate::plan::explain::{Detail, Node};
 use crate::wrap::Plan;
 use datafusion_distributed::{NetworkBroadcastExec, NetworkShuffleExec, Stage};
+use sql_plan::plan::explain::{Detail, Node};
+use sql_types::Result;
 
 impl Printer<'_> {
     pub(super) fn boundary(&self, plan: &Plan, stage: &Stage) -> Result<Node> {

@@ -1,16 +1,11 @@
 //! What the columns of a plan represent.
 
-use crate::Oid;
 use crate::aggregate::Call;
 use crate::column::ColumnReader;
 use crate::env::QueryEnv;
 use crate::guarded::{Chain, Guarded};
-use crate::ir::{ExprKind, Query, rewrite};
-use crate::pgcatalog::query_expression;
-use crate::registry::Registry;
 use crate::scalar::{RowSource, source_of};
 use crate::scan::ScanExec;
-use crate::types::{Datum, output};
 use crate::unary::{UnaryExec, Work};
 use crate::vector::{oid_of, operator_of};
 use datafusion::arrow::datatypes::{DataType, Schema};
@@ -23,6 +18,11 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::aggregates::AggregateExec;
 use datafusion::physical_plan::projection::ProjectionExec;
 use rustc_hash::FxHashMap;
+use sql_catalog::ir::{ExprKind, Query, rewrite};
+use sql_system::pgcatalog::query_expression;
+use sql_types::Oid;
+use sql_types::registry::Registry;
+use sql_types::types::{Datum, output};
 use std::sync::Arc;
 
 pub(super) struct Names {

@@ -1,12 +1,12 @@
 //! What `lower` knows of a plan and DataFusion's operators do not carry. It goes by the names of columns, which are unique in a
 //! statement.
 
-use crate::ir::ExprKind;
-use crate::registry::Registry;
 use datafusion::physical_expr::utils::collect_columns;
 use datafusion::physical_plan::joins::HashJoinExec;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
+use sql_catalog::ir::ExprKind;
+use sql_types::registry::Registry;
 
 /// The label of a subquery's value.
 pub(crate) const SUBPLAN: &str = "(SubPlan)";

@@ -1,11 +1,11 @@
 //! The scan of a partition tree as an Append over its child tables.
 
 use super::{Printer, of_copy};
-use crate::plan::explain::append::{append, child_table_alias};
-use crate::plan::explain::{Actual, Detail, Node, per_loop};
-use crate::plan::{Shown, scan};
 use crate::scan::{ChildTable, LOOKUP_KEYS, PartitionTree, ScanExec};
 use datafusion::physical_plan::ExecutionPlan;
+use sql_plan::plan::explain::append::{append, child_table_alias};
+use sql_plan::plan::explain::{Actual, Detail, Node, per_loop};
+use sql_plan::plan::{Shown, scan};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 

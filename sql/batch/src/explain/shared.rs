@@ -2,11 +2,11 @@
 
 use super::Printer;
 use super::names::Names;
-use crate::Result;
 use crate::distribute::Coordinator;
-use crate::plan::explain::Node;
 use crate::shared::{Label, Shared};
 use crate::wrap::WrapExec;
+use sql_plan::plan::explain::Node;
+use sql_types::Result;
 use std::cell::RefCell;
 use std::sync::Arc;
 

@@ -12,12 +12,12 @@
 //! A negative value has all but the class inverted. If it has further digits it lies below the value of its first 19,
 //! so it takes the next greater 19 for them, and ends in 255: below all that would go on there.
 
-use crate::Result;
 use crate::decimal::{Numerics, units};
-use crate::types::Numeric;
-use crate::types::numeric::DIGIT_WIDTH;
-use crate::types::numeric::units::{POWERS, Units};
 use datafusion::arrow::array::{Array, ArrayRef, BinaryViewBuilder};
+use sql_types::Result;
+use sql_types::types::Numeric;
+use sql_types::types::numeric::DIGIT_WIDTH;
+use sql_types::types::numeric::units::{POWERS, Units};
 use std::sync::Arc;
 
 /// Digits that 64 bits hold; a short value has no more.

@@ -5,13 +5,13 @@ use super::expr::{columns_of, is_deep};
 use super::{Lowerer, Scope};
 use crate::column::arrow_type;
 use crate::guarded::{Chain, guarded};
-use crate::ir::{BoolTest, Expr, ExprKind, rewrite};
-use crate::plan::has_volatile;
-use crate::registry::Registry;
-use crate::types::{Datum, TypeRef};
 use crate::vector::Failure;
-use crate::{Oid, Result};
 use datafusion::logical_expr::Expr as DfExpr;
+use sql_catalog::ir::{BoolTest, Expr, ExprKind, rewrite};
+use sql_plan::plan::has_volatile;
+use sql_types::registry::Registry;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result};
 
 impl Lowerer {
     /// `None`: it is to be computed row by row. So are calls with effects, which keep their order that way.

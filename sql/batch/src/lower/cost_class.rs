@@ -1,6 +1,6 @@
 //! Whether a query is worth several threads.
 
-use crate::resources::engine::Threads;
+use sql_runtime::resources::engine::Threads;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 /// Rows of one table below which threads cost more than they give.

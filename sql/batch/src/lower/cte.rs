@@ -2,11 +2,11 @@
 
 use super::effects::is_lazy;
 use super::{Cte, Lowered, Lowerer, Rel};
-use crate::ir::{CteBody, ExprKind, FromIndex, FromKind, Properties, Query, Rewrite};
 use crate::leaf::{LeafInput, PlanColumn};
-use crate::plan::key_subquery;
 use crate::shared::{Label, SharedPlan};
-use crate::{Result, SqlError};
+use sql_catalog::ir::{CteBody, ExprKind, FromIndex, FromKind, Properties, Query, Rewrite};
+use sql_plan::plan::key_subquery;
+use sql_types::{Result, SqlError};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 

@@ -2,9 +2,9 @@
 //! `a LEFT JOIN LATERAL (SELECT … FROM b WHERE p) ON true`.
 
 use super::lateral::is_lateral;
-use crate::Result;
-use crate::ir::{Expr, ExprKind, FromIndex, FromItem, JoinKind, Query, rewrite};
-use crate::plan::{enclose, expand_joins, waits};
+use sql_catalog::ir::{Expr, ExprKind, FromIndex, FromItem, JoinKind, Query, rewrite};
+use sql_plan::plan::{enclose, expand_joins, waits};
+use sql_types::Result;
 use std::mem::{replace, swap};
 
 /// Rewrites the joins whose nullable side is a join with a lateral reference, or whose condition has a subquery over both sides

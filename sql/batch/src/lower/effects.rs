@@ -3,18 +3,18 @@
 use super::from::{FromCx, reads_system_column};
 use super::row_program::may_wait;
 use super::{Lowerer, Rel};
-use crate::bind::json_operation;
-use crate::ir::rewrite::{self, fingerprint};
-use crate::ir::{Aggregate, Distinct, Expr, ExprKind, Properties, Query, Rewrite};
 use crate::key::key_expr;
-use crate::plan::{choose, conjunction, has_subquery, has_volatile, ranges_read};
-use crate::resources::error::from_df;
-use crate::table::TableCodec;
-use crate::types::TypeRef;
-use crate::types::sql_json::Operation;
 use crate::unary::{UnaryNode, Work};
-use crate::{Oid, Result, SqlError};
 use datafusion::logical_expr::{Expr as DfExpr, LogicalPlan, LogicalPlanBuilder, SortExpr, lit};
+use sql_bind::bind::json_operation;
+use sql_catalog::ir::rewrite::{self, fingerprint};
+use sql_catalog::ir::{Aggregate, Distinct, Expr, ExprKind, Properties, Query, Rewrite};
+use sql_plan::plan::{choose, conjunction, has_subquery, has_volatile, ranges_read};
+use sql_plan::table::TableCodec;
+use sql_runtime::resources::error::from_df;
+use sql_types::types::TypeRef;
+use sql_types::types::sql_json::Operation;
+use sql_types::{Oid, Result, SqlError};
 
 impl Lowerer {
     pub(super) fn properties(&self, e: &Expr) -> Properties {

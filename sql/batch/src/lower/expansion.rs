@@ -3,11 +3,11 @@
 
 use super::Lowerer;
 use super::effects::work_of;
-use crate::Result;
-use crate::resources::error::from_df;
 use crate::unary::Work;
 use datafusion::logical_expr::{Expr as DfExpr, LogicalPlan};
 use rustc_hash::FxHashMap;
+use sql_runtime::resources::error::from_df;
+use sql_types::Result;
 
 /// One column may expand into this many column references.
 const MAX_REFERENCES: usize = 256;

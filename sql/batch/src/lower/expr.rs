@@ -3,19 +3,19 @@
 
 use super::{Lowerer, Scope};
 use crate::column::{arrow_type, scalar};
-use crate::ir::{CastKind, ColumnRef, Expr, ExprKind, Properties, Rewrite, rewrite};
 use crate::key::key_expr;
-use crate::plan::order::{KeyClass, group_class, key_class};
-use crate::plan::{has_volatile, ranges_read};
-use crate::registry::{OperatorRow, Registry};
 use crate::scalar::{RowSource, row_function};
-use crate::types::datetime::MICROS_PER_DAY;
-use crate::types::{Datum, TypeRef, order};
 use crate::vector::{self, Failure};
-use crate::{Oid, Result};
 use datafusion::arrow::datatypes::DataType;
 use datafusion::logical_expr::expr::Case;
 use datafusion::logical_expr::{Expr as DfExpr, Operator, binary_expr, cast};
+use sql_catalog::ir::{CastKind, ColumnRef, Expr, ExprKind, Properties, Rewrite, rewrite};
+use sql_plan::plan::order::{KeyClass, group_class, key_class};
+use sql_plan::plan::{has_volatile, ranges_read};
+use sql_types::registry::{OperatorRow, Registry};
+use sql_types::types::datetime::MICROS_PER_DAY;
+use sql_types::types::{Datum, TypeRef, order};
+use sql_types::{Oid, Result};
 use std::sync::Arc;
 
 impl Lowerer {

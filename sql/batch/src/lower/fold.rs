@@ -1,16 +1,17 @@
 //! Constant expressions become their values, so that scans and joins can compare with them. One that ends in an error stays:
 //! the error is due only when a row requests it.
 
-use super::Lowerer;
-use crate::expr::compile;
-use crate::ir::{
+use sql_catalog::ir::{
     CastKind, Expr, ExprKind, FromIndex, FromItem, FromKind, JoinKind, Query, Rewrite, SessionValue, rewrite,
 };
-use crate::plan::ZONE_CHANGE_DAYS;
-use crate::registry::Registry;
-use crate::types::datetime::{MICROS_PER_DAY, zone};
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result};
+use sql_plan::expr::compile;
+use sql_plan::plan::ZONE_CHANGE_DAYS;
+use sql_types::registry::Registry;
+use sql_types::types::datetime::{MICROS_PER_DAY, zone};
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result};
+
+use super::Lowerer;
 
 impl Lowerer {
     /// Replaces a call or cast of constants, and CURRENT_DATE and its like; operands come before what uses them.

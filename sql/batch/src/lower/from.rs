@@ -9,29 +9,29 @@ use super::path_columns::wanted_paths;
 use super::row_program::may_wait;
 use super::sample::Drawn;
 use super::{Lowered, Lowerer, Rel, Scope};
-use crate::bind::system_column_name;
-use crate::catalog::Descriptor;
 use crate::decode::scanned_type;
-use crate::expr::{compile, table_function};
-use crate::ir::{
+use crate::leaf::{BATCH_ROWS, Leaf, LeafInput, PlanColumn, ROW_KEY_SLOT, ShownScan, TableSource};
+use crate::rounds::PartitionRounds;
+use datafusion::catalog::default_table_source::provider_as_source;
+use datafusion::logical_expr::{Expr as DfExpr, JoinType, LogicalPlanBuilder, SortExpr};
+use rustc_hash::FxHashMap;
+use sql_bind::bind::system_column_name;
+use sql_catalog::catalog::Descriptor;
+use sql_catalog::ir::{
     Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, GivenSlot, JoinKind, Query, ROW_KEY, Rewrite,
     SampleMethod, TABLE_OID, rewrite,
 };
-use crate::leaf::{BATCH_ROWS, Leaf, LeafInput, PlanColumn, ROW_KEY_SLOT, ShownScan, TableSource};
-use crate::plan::{
+use sql_plan::expr::{compile, table_function};
+use sql_plan::plan::{
     Access, BlockSample, Contents, Indexes, ItemSizes, Reached, ReaderKind, conjuncts_of, guards_first,
     has_subquery, has_volatile, is_true, needs_guards, predicate_cost, ranges_read, reach, reach_cheapest,
     table_size, take_inner_predicates,
 };
-use crate::registry::Registry;
-use crate::resources::error::from_df;
-use crate::rounds::PartitionRounds;
-use crate::table::{PathColumn, TableCodec};
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError};
-use datafusion::catalog::default_table_source::provider_as_source;
-use datafusion::logical_expr::{Expr as DfExpr, JoinType, LogicalPlanBuilder, SortExpr};
-use rustc_hash::FxHashMap;
+use sql_plan::table::{PathColumn, TableCodec};
+use sql_runtime::resources::error::from_df;
+use sql_types::registry::Registry;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError};
 use std::sync::Arc;
 
 /// What FROM needs to know of the query around it.

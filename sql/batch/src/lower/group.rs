@@ -9,18 +9,8 @@ use super::{Lowerer, Rel, Scope, column};
 use crate::aggregate::{
     Call, Compute, aggregate_function, exact_spread, first, float_aggregate, kernel_of, numeric_aggregate,
 };
-use crate::ir::rewrite::{self, fingerprint};
-use crate::ir::{Aggregate, ColumnRef, Expr, ExprKind, Query};
 use crate::key::key_expr;
 use crate::leaf::PlanColumn;
-use crate::plan::grouping::grouping_value;
-use crate::plan::order::{KeyClass, group_class, key_class};
-use crate::plan::window::under_filter;
-use crate::plan::{CallOrder, conjuncts_of, has_volatile};
-use crate::registry::Registry;
-use crate::resources::error::from_df;
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError};
 use datafusion::arrow::datatypes::DataType;
 use datafusion::functions_aggregate::bit_and_or_xor::{bit_and_udaf, bit_or_udaf, bit_xor_udaf};
 use datafusion::functions_aggregate::bool_and_or::{bool_and_udaf, bool_or_udaf};
@@ -31,7 +21,17 @@ use datafusion::logical_expr::expr::AggregateFunction;
 use datafusion::logical_expr::{AggregateUDF, Expr as DfExpr, LogicalPlanBuilder, cast, lit};
 use rollup::Merge;
 use rustc_hash::FxHashMap;
+use sql_catalog::ir::rewrite::{self, fingerprint};
+use sql_catalog::ir::{Aggregate, ColumnRef, Expr, ExprKind, Query};
 use sql_functions::aggregate::Spread;
+use sql_plan::plan::grouping::grouping_value;
+use sql_plan::plan::order::{KeyClass, group_class, key_class};
+use sql_plan::plan::window::under_filter;
+use sql_plan::plan::{CallOrder, conjuncts_of, has_volatile};
+use sql_runtime::resources::error::from_df;
+use sql_types::registry::Registry;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError};
 use std::sync::Arc;
 
 impl Lowerer {

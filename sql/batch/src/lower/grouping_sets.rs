@@ -2,15 +2,15 @@
 //! more key and nulls for the keys that the set leaves out.
 
 use super::{Lowerer, Rel};
-use crate::ir::rewrite::{self, fingerprint};
-use crate::ir::{Expr, ExprKind, Query};
 use crate::leaf::PlanColumn;
-use crate::resources::error::from_df;
-use crate::types::{Datum, TypeRef};
 use crate::unary::Work;
-use crate::{Oid, Result};
 use datafusion::common::Column;
 use datafusion::logical_expr::{Expr as DfExpr, LogicalPlanBuilder};
+use sql_catalog::ir::rewrite::{self, fingerprint};
+use sql_catalog::ir::{Expr, ExprKind, Query};
+use sql_runtime::resources::error::from_df;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result};
 
 impl Lowerer {
     /// Repeats the rows for every set. `keys` become the repeated rows' keys, the set's number last. Returns the column that is

@@ -5,15 +5,15 @@
 //! sorts are stable, and rows are numbered before a join and sorted by their numbers after it.
 
 use super::{Lowerer, Rel, Scope, column};
-use crate::ir::{Aggregate, Distinct, ExprKind, FromItem, Query, rewrite};
 use crate::leaf::PlanColumn;
-use crate::registry::Registry;
-use crate::resources::error::from_df;
-use crate::types::TypeRef;
 use crate::unary::Work;
-use crate::{Oid, Result};
 use datafusion::common::tree_node::TreeNode;
 use datafusion::logical_expr::{Expr as DfExpr, LogicalPlan, LogicalPlanBuilder, SortExpr};
+use sql_catalog::ir::{Aggregate, Distinct, ExprKind, FromItem, Query, rewrite};
+use sql_runtime::resources::error::from_df;
+use sql_types::registry::Registry;
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result};
 
 /// Rows under a LIMIT that come in one batch, which no threads can share.
 pub(super) const ONE_BATCH: usize = 1000;

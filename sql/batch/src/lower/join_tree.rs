@@ -1,11 +1,11 @@
 //! The inner joins of one FROM, in the order that the planner chose.
 
 use super::{Lowerer, Rel};
-use crate::ir::{ColumnRef, Expr, ExprKind, FromItem, JoinKind, Query};
-use crate::plan::{Estimator, ItemSizes, JoinNode, JoinTree, Sizes};
-use crate::types::TypeRef;
-use crate::{Oid, Result, SqlError};
 use datafusion::logical_expr::JoinType;
+use sql_catalog::ir::{ColumnRef, Expr, ExprKind, FromItem, JoinKind, Query};
+use sql_plan::plan::{Estimator, ItemSizes, JoinNode, JoinTree, Sizes};
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result, SqlError};
 
 impl Lowerer {
     pub(super) fn estimating<R>(&self, plan: impl FnOnce(&Estimator<'_>) -> R) -> R {

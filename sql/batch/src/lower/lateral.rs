@@ -2,18 +2,18 @@
 
 use super::from::FromCx;
 use super::{Lowerer, Rel};
-use crate::expr::table_function;
-use crate::ir::{
+use crate::leaf::PlanColumn;
+use crate::unary::{SetCalls, Work};
+use datafusion::logical_expr::LogicalPlanBuilder;
+use sql_catalog::ir::{
     ColumnRef, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, JoinKind, Properties, Query,
     Rewrite, Target, rewrite,
 };
-use crate::leaf::PlanColumn;
-use crate::plan::{conjuncts_of, has_subquery, ranges_read};
-use crate::resources::error::from_df;
-use crate::types::Datum;
-use crate::unary::{SetCalls, Work};
-use crate::{Result, SqlError};
-use datafusion::logical_expr::LogicalPlanBuilder;
+use sql_plan::expr::table_function;
+use sql_plan::plan::{conjuncts_of, has_subquery, ranges_read};
+use sql_runtime::resources::error::from_df;
+use sql_types::types::Datum;
+use sql_types::{Result, SqlError};
 
 impl Lowerer {
     /// Joins an item that reads columns of `left`.
@@ -139,7 +139,7 @@ impl Lowerer {
         let columns = columns_of(&exprs);
         let slots = |c: ColumnRef| columns.iter().position(|known| *known == c);
         let functions = calls.iter().zip(exprs).map(|(function, call)| {
-            table_function(&crate::ir::TableFunction { call, ..function.clone() }, &slots)
+            table_function(&sql_catalog::ir::TableFunction { call, ..function.clone() }, &slots)
         });
         let calls = functions.collect::<Result<Vec<_>>>()?;
         let reads = columns.iter().map(|c| rel.scope.get(*c).map(|s| (s.column.clone(), s.ty.oid)));

@@ -2,16 +2,16 @@
 
 use super::from::wanted_columns;
 use super::{CostClass, Cte, Lowered, Lowerer, ThreadMode};
-use crate::bind::system_column_type;
 use crate::env::QueryEnv;
-use crate::ir::{
+use rustc_hash::FxHashMap;
+use sql_bind::bind::system_column_type;
+use sql_catalog::ir::{
     ColumnRef, Expr, ExprKind, FromIndex, FromItem, FromKind, Properties, Query, ROW_KEY, RowLock, TABLE_OID,
     Target,
 };
-use crate::table::TableCodec;
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result};
-use rustc_hash::FxHashMap;
+use sql_plan::table::TableCodec;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result};
 use std::cell::Cell;
 use std::fmt;
 use std::sync::Arc;

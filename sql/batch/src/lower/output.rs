@@ -4,18 +4,18 @@
 use super::input_order::ONE_BATCH;
 use super::locking::Marked;
 use super::{Lowered, Lowerer, PlanColumn, Rel, Scope, column, has_running_limit};
-use crate::ir::rewrite::{self, fingerprint};
-use crate::ir::{ColumnRef, Distinct, Expr, ExprKind, Query, Rewrite, SortKey};
 use crate::key::key_expr;
 use crate::lock_rows::LockRows;
-use crate::plan::has_subquery;
-use crate::registry::Registry;
-use crate::resources::error::from_df;
-use crate::types::Datum;
 use crate::unary::Work;
-use crate::{Oid, Result};
 use datafusion::common::Column;
 use datafusion::logical_expr::{LogicalPlanBuilder, SortExpr};
+use sql_catalog::ir::rewrite::{self, fingerprint};
+use sql_catalog::ir::{ColumnRef, Distinct, Expr, ExprKind, Query, Rewrite, SortKey};
+use sql_plan::plan::has_subquery;
+use sql_runtime::resources::error::from_df;
+use sql_types::registry::Registry;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result};
 
 /// All that is computed for a row: the targets, then the keys that are not targets. The other fields are positions in `exprs`.
 struct SelectList {

@@ -1,20 +1,20 @@
 //! A table with those below it: one scan over the child tables that are not ruled out, each reached by its own access path.
 
 use super::{Lowerer, Pins, Rel};
-use crate::Result;
-use crate::access::child_tables::read_of;
-use crate::catalog::ColumnMap;
-use crate::ir::{Expr, ExprKind, FromIndex, Query, Rewrite, rewrite};
-use crate::plan::{
+use crate::rounds::PartitionRounds;
+use crate::scan::{ChildTable, PartitionTree};
+use crate::unary::Work;
+use datafusion::logical_expr::LogicalPlanBuilder;
+use sql_catalog::catalog::ColumnMap;
+use sql_catalog::ir::{Expr, ExprKind, FromIndex, Query, Rewrite, rewrite};
+use sql_plan::plan::{
     Access, FirstRows, Partitionwise, Pruning, Reached, TableSize, carried_to, conjuncts_of, in_child_table,
     table_size,
 };
-use crate::resources::error::from_df;
-use crate::rounds::PartitionRounds;
-use crate::scan::{ChildTable, PartitionTree};
-use crate::table::TableCodec;
-use crate::unary::Work;
-use datafusion::logical_expr::LogicalPlanBuilder;
+use sql_plan::table::TableCodec;
+use sql_runtime::access::child_tables::read_of;
+use sql_runtime::resources::error::from_df;
+use sql_types::Result;
 use std::sync::Arc;
 
 /// What the partition trees of one FROM go by, beside the predicates over each alone.

@@ -2,14 +2,14 @@
 //! need not touch the documents.
 
 use super::Scope;
-use crate::ir::{CastKind, ColumnRef, Expr, ExprKind, FromIndex, Query, rewrite};
 use crate::path_column::NUMBER_TYPES;
-use crate::registry::Registry;
-use crate::table::{PathColumn, PathForm};
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result};
 use rustc_hash::FxHashMap;
+use sql_catalog::ir::{CastKind, ColumnRef, Expr, ExprKind, FromIndex, Query, rewrite};
 use sql_functions::args::text;
+use sql_plan::table::{PathColumn, PathForm};
+use sql_types::registry::Registry;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result};
 
 /// The path columns of one scan. Further paths are read from the documents.
 const MAX_PATHS: usize = 64;

@@ -3,19 +3,19 @@
 
 use super::expr::columns_of;
 use super::{Lowerer, Rel, Scope};
-use crate::bind::evaluate_json_operands;
-use crate::catalog::NEXTVAL;
-use crate::expr::compile;
-use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex, Rewrite, Subquery, SubqueryId, rewrite};
 use crate::leaf::PlanColumn;
-use crate::plan::{has_subquery, is_deferring, waits};
-use crate::resources::error::from_df;
 use crate::row_program::{RowProgram, Step, is_true};
-use crate::types::{Datum, TypeRef};
 use crate::unary::Work;
-use crate::{Oid, Result};
 use datafusion::common::Column;
 use rustc_hash::FxHashMap;
+use sql_bind::bind::evaluate_json_operands;
+use sql_catalog::catalog::NEXTVAL;
+use sql_catalog::ir::{ColumnRef, Expr, ExprKind, FromIndex, Rewrite, Subquery, SubqueryId, rewrite};
+use sql_plan::expr::compile;
+use sql_plan::plan::{has_subquery, is_deferring, waits};
+use sql_runtime::resources::error::from_df;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result};
 
 /// Ranges from here on represent slots.
 const FIRST_SLOT: u32 = 1 << 31;

@@ -1,16 +1,16 @@
 //! TABLESAMPLE: a choice by the hash of each row's key, above the table's read.
 
 use super::{Lowerer, Rel};
-use crate::expr::compile;
-use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex, ROW_KEY, Sample};
-use crate::plan::BlockSample;
-use crate::resources::error::from_df;
-use crate::table::TableCodec;
-use crate::types::{Datum, TypeRef};
 use crate::unary::Work;
-use crate::{Oid, Result, SqlError, SqlState};
 use datafusion::common::Column;
 use datafusion::logical_expr::{Expr as DfExpr, LogicalPlanBuilder};
+use sql_catalog::ir::{ColumnRef, Expr, ExprKind, FromIndex, ROW_KEY, Sample};
+use sql_plan::expr::compile;
+use sql_plan::plan::BlockSample;
+use sql_plan::table::TableCodec;
+use sql_runtime::resources::error::from_df;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
 
 /// A sample whose seed has been drawn.
 pub(super) struct Drawn {

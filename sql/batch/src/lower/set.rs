@@ -5,17 +5,17 @@
 
 use super::effects::is_lazy;
 use super::{Cte, Lowered, Lowerer, Rel, Scope, column};
-use crate::ir::{ColumnRef, ExprKind, FromIndex, Query, SetOp, SetOpKind, Target};
 use crate::leaf::PlanColumn;
 use crate::recursive::{RecursiveNode, Step};
-use crate::resources::error::from_df;
 use crate::shared::WorkTable;
-use crate::types::TypeRef;
 use crate::unary::Work;
-use crate::{Oid, Result, SqlError};
 use datafusion::common::Column;
 use datafusion::functions_aggregate::sum::sum_udaf;
 use datafusion::logical_expr::{Expr as DfExpr, Extension, LogicalPlan, LogicalPlanBuilder, Union, lit};
+use sql_catalog::ir::{ColumnRef, ExprKind, FromIndex, Query, SetOp, SetOpKind, Target};
+use sql_runtime::resources::error::from_df;
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result, SqlError};
 use std::sync::Arc;
 
 impl Lowerer {

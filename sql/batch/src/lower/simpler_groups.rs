@@ -5,16 +5,17 @@
 //! - `avg(x)` of exact numbers is `sum(x) / count(x)`, which other calls share.
 //! - `sum(x + 1), sum(x + 2)` are `sum(x)` and so many times `count(x)`.
 
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::ir::rewrite::{self, fingerprint};
+use sql_catalog::ir::{Aggregate, ColumnRef, Expr, ExprKind, FromKind, Query};
+use sql_plan::plan::order::{KeyClass, group_class};
+use sql_plan::plan::{has_subquery, has_volatile};
+use sql_types::registry::{ProcRow, Registry};
+use sql_types::types::datetime::unit::Unit;
+use sql_types::types::{Datum, TypeRef, order};
+use sql_types::{Oid, Result, SqlError};
+
 use super::expr::columns_of;
-use crate::catalog::CatalogSnapshot;
-use crate::ir::rewrite::{self, fingerprint};
-use crate::ir::{Aggregate, ColumnRef, Expr, ExprKind, FromKind, Query};
-use crate::plan::order::{KeyClass, group_class};
-use crate::plan::{has_subquery, has_volatile};
-use crate::registry::{ProcRow, Registry};
-use crate::types::datetime::unit::Unit;
-use crate::types::{Datum, TypeRef, order};
-use crate::{Oid, Result, SqlError};
 
 pub(super) fn simplify(query: &mut Query, catalog: &CatalogSnapshot) -> Result<()> {
     drop_dependent_keys(query, catalog)?;

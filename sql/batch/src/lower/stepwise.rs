@@ -1,10 +1,11 @@
 //! Which joins take their rows one at a time (`crate::stepwise`): those with side effects below them, whose reader may stop early.
 
+use sql_catalog::ir::{Distinct, JoinKind, Query, SetOpKind};
+use sql_runtime::resources::error::from_df;
+use sql_types::Result;
+
 use super::effects::{is_lazy, is_prelude};
 use super::{Lowerer, Rel};
-use crate::Result;
-use crate::ir::{Distinct, JoinKind, Query, SetOpKind};
-use crate::resources::error::from_df;
 use crate::unary::Work;
 
 /// Whether a query may end before the last row of its FROM. `reader_may_stop`: its reader may end before its own last row.

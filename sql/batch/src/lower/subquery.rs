@@ -8,24 +8,24 @@ use super::{Lowerer, Rel, Scope};
 use crate::apply::{ApplyNode, OuterColumn, OuterColumns};
 use crate::env::QueryEnv;
 use crate::explain::SUBPLAN;
-use crate::expr::row_comparison;
-use crate::expr::set_function::set_function;
-use crate::ir::rewrite::{self, GuardedSubquery};
-use crate::ir::{
+use crate::leaf::{LeafInput, PlanColumn};
+use crate::shared::SharedPlan;
+use crate::subplan::{SubPlan, SubPlanKind};
+use crate::unary::{SetCalls, Work};
+use datafusion::common::Column;
+use datafusion::logical_expr::{Expr as DfExpr, Extension, LogicalPlan, LogicalPlanBuilder};
+use sql_catalog::ir::rewrite::{self, GuardedSubquery};
+use sql_catalog::ir::{
     ColumnRef, Expr, ExprKind, FromEntry, FromIndex, Properties, Query, Rewrite, Subquery, SubqueryId,
     SubqueryKind,
 };
-use crate::leaf::{LeafInput, PlanColumn};
-use crate::plan::order::key_class;
-use crate::registry::Registry;
-use crate::resources::error::from_df;
-use crate::shared::SharedPlan;
-use crate::subplan::{SubPlan, SubPlanKind};
-use crate::types::{Datum, TypeRef};
-use crate::unary::{SetCalls, Work};
-use crate::{Oid, Result, SqlError};
-use datafusion::common::Column;
-use datafusion::logical_expr::{Expr as DfExpr, Extension, LogicalPlan, LogicalPlanBuilder};
+use sql_plan::expr::row_comparison;
+use sql_plan::expr::set_function::set_function;
+use sql_plan::plan::order::key_class;
+use sql_runtime::resources::error::from_df;
+use sql_types::registry::Registry;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError};
 use std::cell::Cell;
 use std::sync::{Arc, OnceLock};
 

@@ -4,12 +4,12 @@
 mod mark;
 
 use super::{Lowerer, Rel, column};
-use crate::Result;
-use crate::ir::expand::FIRST_MADE;
-use crate::ir::{Expr, ExprKind, FromIndex, Query, rewrite};
-use crate::plan::decorrelate::{Decorrelated, Groups, SemiJoin, is_never_null};
-use crate::resources::error::from_df;
 use datafusion::logical_expr::{Expr as DfExpr, JoinType, LogicalPlanBuilder};
+use sql_catalog::ir::expand::FIRST_MADE;
+use sql_catalog::ir::{Expr, ExprKind, FromIndex, Query, rewrite};
+use sql_plan::plan::decorrelate::{Decorrelated, Groups, SemiJoin, is_never_null};
+use sql_runtime::resources::error::from_df;
+use sql_types::Result;
 
 impl Lowerer {
     /// Returns the inner side and the type of the join that a conjunct of the query's WHERE becomes, if it does.

@@ -2,13 +2,13 @@
 
 use super::from::FromCx;
 use super::{Lowerer, Rel, Scope};
-use crate::catalog::builtin::PG_CLASS;
-use crate::ir::{Expr, ExprKind, FromIndex, Query, rewrite};
 use crate::leaf::{Leaf, LeafInput, PlanColumn};
-use crate::plan::{CatalogRead, has_subquery, has_volatile, ranges_read};
-use crate::types::TypeRef;
 use crate::virtual_table::VirtualRead;
-use crate::{Oid, Result, SqlError};
+use sql_catalog::catalog::builtin::PG_CLASS;
+use sql_catalog::ir::{Expr, ExprKind, FromIndex, Query, rewrite};
+use sql_plan::plan::{CatalogRead, has_subquery, has_volatile, ranges_read};
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result, SqlError};
 use std::sync::Arc;
 
 impl Lowerer {
@@ -54,7 +54,7 @@ fn reads_system_column(e: &Expr) -> bool {
 }
 
 fn column_type(query: &Query, range: FromIndex, number: i16) -> Result<TypeRef> {
-    if let Some(ty) = crate::bind::system_column_type(number) {
+    if let Some(ty) = sql_bind::bind::system_column_type(number) {
         return Ok(ty);
     }
     let columns = &query.ranges[range.0 as usize].columns;

@@ -1,17 +1,17 @@
 //! Window functions: a sort by partition and order, then the operator that computes the calls.
 
 use super::{Lowerer, Rel, column};
-use crate::Result;
 use crate::aggregate::kernel_of;
-use crate::expr::compile;
-use crate::ir::{Expr, ExprKind, Query, WindowCall, WindowSpec, rewrite};
 use crate::key::key_expr;
 use crate::leaf::PlanColumn;
-use crate::plan::window::{DistinctCall, WindowWork};
-use crate::resources::error::from_df;
 use crate::unary::Work;
 use datafusion::common::Column;
 use datafusion::logical_expr::{Expr as DfExpr, LogicalPlanBuilder, SortExpr};
+use sql_catalog::ir::{Expr, ExprKind, Query, WindowCall, WindowSpec, rewrite};
+use sql_plan::expr::compile;
+use sql_plan::plan::window::{DistinctCall, WindowWork};
+use sql_runtime::resources::error::from_df;
+use sql_types::Result;
 
 impl Lowerer {
     /// Adds the values of all window calls; columns replace them.

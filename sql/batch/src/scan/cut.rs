@@ -1,13 +1,14 @@
 //! Cuts what is read of a table into morsels: the segments of its columnar copy, and spans of rows between them.
 
 use super::input::Part;
-use crate::access::read::row_span;
 use crate::columnar;
 use crate::env::QueryEnv;
-use crate::resources::columns::{Contents, Slot, Table};
-use crate::resources::memory::QueryMemory;
-use crate::table::{Columnar, TableCodec};
-use crate::{Result, txn_error};
+use sql_catalog::txn_error;
+use sql_plan::table::{Columnar, TableCodec};
+use sql_runtime::access::read::row_span;
+use sql_runtime::resources::columns::{Contents, Slot, Table};
+use sql_runtime::resources::memory::QueryMemory;
+use sql_types::Result;
 use std::sync::Arc;
 use storage::engine::Span;
 use storage::engine::lsm::Segment;

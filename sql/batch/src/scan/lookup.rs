@@ -4,14 +4,8 @@ use super::scan_filter::of_arrow;
 use super::{ChildTable, PartitionTree, ScanPlan};
 use crate::column::{ColumnReader, arrow_type};
 use crate::env::QueryEnv;
-use crate::ir::{Expr, Rewrite};
 use crate::key::value_of_key;
 use crate::leaf::ShownScan;
-use crate::plan::{Access, Contents, Reached, ReaderKind, TableRead};
-use crate::resources::error::from_df;
-use crate::table::{IndexSource, TableCodec};
-use crate::types::{Datum, opaque};
-use crate::{Oid, Result};
 use datafusion::arrow::array::{ArrayRef, AsArray};
 use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::Schema;
@@ -19,6 +13,12 @@ use datafusion::common::ScalarValue;
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::expressions::{Column, in_list, lit};
 use rustc_hash::FxHashSet;
+use sql_catalog::ir::{Expr, Rewrite};
+use sql_plan::plan::{Access, Contents, Reached, ReaderKind, TableRead};
+use sql_plan::table::{IndexSource, TableCodec};
+use sql_runtime::resources::error::from_df;
+use sql_types::types::{Datum, opaque};
+use sql_types::{Oid, Result};
 use std::sync::Arc;
 
 /// Types whose values are equal exactly where their Arrow values are.

@@ -4,17 +4,18 @@
 //! costs no more than the current batch. Batches end at the same rows in each scan: after `BATCH_ROWS` of them, or
 //! after `BATCH_BYTES` of stored rows and their out-of-line values, whichever columns are read.
 
-use crate::access::out_of_line::inline_rows;
 use crate::decode::RowDecoder;
 use crate::env::QueryEnv;
 use crate::leaf::BATCH_ROWS;
-use crate::resources::columns::{Cached, Slot, Table};
-use crate::resources::memory::QueryMemory;
 use crate::size::BATCH_BYTES;
-use crate::table::{TableCodec, is_out_of_line};
-use crate::{Result, SqlError, txn_error};
 use datafusion::arrow::array::ArrayRef;
 use datafusion::execution::memory_pool::MemoryPool;
+use sql_catalog::txn_error;
+use sql_plan::table::{TableCodec, is_out_of_line};
+use sql_runtime::access::out_of_line::inline_rows;
+use sql_runtime::resources::columns::{Cached, Slot, Table};
+use sql_runtime::resources::memory::QueryMemory;
+use sql_types::{Result, SqlError};
 use std::ops::Range;
 use std::sync::Arc;
 use storage::engine::{Direction, Span};

@@ -2,10 +2,10 @@
 
 use super::packed::unpack;
 use super::scan_filter::of_arrow;
-use crate::Result;
 use crate::leaf::BATCH_ROWS;
 use datafusion::arrow::array::{Array, ArrayRef, UInt32Array};
 use datafusion::arrow::compute::{interleave, take};
+use sql_types::Result;
 use std::sync::Arc;
 
 /// A column's batches with `values` at the ascending `places`.

@@ -5,8 +5,6 @@
 use super::scan_filter::of_arrow;
 use crate::columnar::stored;
 use crate::decimal::NumericBuilder;
-use crate::types::numeric::units::Units;
-use crate::{Oid, Result, SqlError};
 use datafusion::arrow::array::{
     Array, ArrayRef, AsArray, DictionaryArray, GenericByteViewArray, PrimitiveArray, UInt8Array,
 };
@@ -16,6 +14,8 @@ use datafusion::arrow::datatypes::{
     Int32Type, Int64Type, UInt8Type,
 };
 use rustc_hash::{FxBuildHasher, FxHashMap};
+use sql_types::types::numeric::units::Units;
+use sql_types::{Oid, Result, SqlError};
 use std::hash::BuildHasher;
 use std::sync::Arc;
 

@@ -1,12 +1,12 @@
 //! The child tables that one scan reads.
 
-use crate::catalog::{CatalogSnapshot, ColumnMap};
-use crate::expr::EvalContext;
-use crate::ir::Expr;
-use crate::plan::{Pruning, TableRead, TableSize};
 use crate::rounds::PartitionRounds;
-use crate::{Oid, Result, SqlError};
 use rustc_hash::FxHashMap;
+use sql_catalog::catalog::{CatalogSnapshot, ColumnMap};
+use sql_catalog::ir::Expr;
+use sql_plan::expr::EvalContext;
+use sql_plan::plan::{Pruning, TableRead, TableSize};
+use sql_types::{Oid, Result, SqlError};
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 

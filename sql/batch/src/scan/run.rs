@@ -2,14 +2,14 @@
 
 use super::input::{Filtered, Input, Origin};
 use super::scan_filter::Passed;
-use crate::Result;
 use crate::env::QueryEnv;
 use crate::leaf::BATCH_ROWS;
-use crate::resources::error::from_df;
 use crate::size::Coalescer;
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::physical_plan::metrics::{BaselineMetrics, Count, ExecutionPlanMetricsSet, MetricBuilder};
+use sql_runtime::resources::error::from_df;
+use sql_types::Result;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

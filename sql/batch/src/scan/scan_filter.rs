@@ -9,14 +9,14 @@ use super::packed::unpack;
 use super::step::{Chosen, Probation, Step};
 use super::top_k::{Best, Wanted};
 use crate::leaf::schema_of;
-use crate::resources::error::from_df;
-use crate::{Result, SqlError};
 use datafusion::arrow::array::{ArrayRef, BooleanArray, RecordBatch, RecordBatchOptions};
 use datafusion::arrow::buffer::BooleanBuffer;
 use datafusion::arrow::compute::{FilterBuilder, FilterPredicate};
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::arrow::error::ArrowError;
 use parking_lot::Mutex;
+use sql_runtime::resources::error::from_df;
+use sql_types::{Result, SqlError};
 use std::sync::Arc;
 use storage::segment::Chunk;
 

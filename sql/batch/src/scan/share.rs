@@ -2,12 +2,12 @@
 
 use super::run::REMOVED;
 use super::{COUNTS, ChildTable, ScanExec, ScanPlan};
-use crate::access::read::row_span;
 use crate::env::QueryEnv;
-use crate::plan::{Access, TableRead};
-use crate::table::TableCodec;
 use cluster::proto::tasks::measurements::OfOperator;
 use datafusion::physical_plan::metrics::MetricBuilder;
+use sql_plan::plan::{Access, TableRead};
+use sql_plan::table::TableCodec;
+use sql_runtime::access::read::row_span;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use storage::engine::Span;

@@ -7,11 +7,9 @@ use super::packed::{Coded, unpack};
 use super::scan_filter::{Fetch, batch, gathered, gatherer};
 use super::zone;
 use crate::key::is_key;
-use crate::resources::error::from_df;
 use crate::scalar::is_volatile;
 use crate::slice::Slicer;
 use crate::vector::oid_of;
-use crate::{Result, SqlError};
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, BooleanBufferBuilder, NullArray};
 use datafusion::arrow::buffer::BooleanBuffer;
@@ -25,6 +23,8 @@ use datafusion::physical_expr::expressions::{
 use datafusion::physical_expr::utils::collect_columns;
 use datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr, split_conjunction};
 use parking_lot::Mutex;
+use sql_runtime::resources::error::from_df;
+use sql_types::{Result, SqlError};
 use std::sync::Arc;
 use storage::segment::Chunk;
 

@@ -2,7 +2,6 @@
 
 use super::{Plan, Wrapping, each};
 use crate::leaf::adapt_df;
-use crate::resources::error::to_df;
 use crate::size::compacted;
 use datafusion::arrow::array::RecordBatch;
 use datafusion::common::Result as DfResult;
@@ -11,6 +10,7 @@ use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;
+use sql_runtime::resources::error::to_df;
 use sql_types::memory::out_of_memory;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

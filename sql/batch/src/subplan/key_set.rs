@@ -3,9 +3,6 @@
 //!
 //! In a page, each key follows its length, which is a native `usize`. Keys with the same hash are in the same page.
 
-use crate::Result;
-use crate::resources::error::from_df;
-use crate::resources::{Extent, PageFile};
 use crate::size::BATCH_BYTES;
 use crate::sort::Sorter;
 use datafusion::arrow::array::{AsArray, BinaryViewArray, RecordBatch, UInt64Array};
@@ -17,6 +14,9 @@ use datafusion::physical_expr::PhysicalSortExpr;
 use datafusion::physical_expr::expressions::Column;
 use futures::TryStreamExt;
 use rustc_hash::{FxBuildHasher, FxHashSet};
+use sql_runtime::resources::error::from_df;
+use sql_runtime::resources::{Extent, PageFile};
+use sql_types::Result;
 use std::hash::BuildHasher;
 use std::sync::Arc;
 

@@ -2,16 +2,10 @@
 
 use super::{Recipe, SetCalls, Work, take};
 use crate::column::ColumnReader;
-use crate::expr::set_function::SideBySide;
-use crate::expr::side_by_side;
 use crate::leaf::{BATCH_ROWS, BatchBuilder};
 use crate::limit::LimitRun;
-use crate::plan::{BlockSample, row_key};
-use crate::resources::error::from_df;
 use crate::subplan::Runner;
-use crate::types::Datum;
 use crate::window::{Done, WindowRun};
-use crate::{Result, SqlError, SqlState};
 use datafusion::arrow::array::{
     BooleanArray, Int32Array, Int64Array, RecordBatch, RecordBatchOptions, new_null_array,
 };
@@ -19,6 +13,12 @@ use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::scalar::ScalarValue;
 use futures::StreamExt;
+use sql_plan::expr::set_function::SideBySide;
+use sql_plan::expr::side_by_side;
+use sql_plan::plan::{BlockSample, row_key};
+use sql_runtime::resources::error::from_df;
+use sql_types::types::Datum;
+use sql_types::{Result, SqlError, SqlState};
 use std::sync::Arc;
 
 pub(super) struct Running {

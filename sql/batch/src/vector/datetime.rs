@@ -3,13 +3,13 @@
 use super::Line;
 use super::input::{Arg, Input, widened};
 use super::numeric::{ZERO, shorts};
-use crate::types::datetime::unit::Unit;
-use crate::types::datetime::{MICROS_PER_DAY, calendar, zone};
-use crate::types::numeric::units::{POWERS, Units};
 use datafusion::arrow::array::{ArrayRef, AsArray};
 use datafusion::arrow::datatypes::{Int32Type, Int64Type};
 use jiff::tz::TimeZone;
 use sql_functions::datetime::{field_of_date, field_of_timestamp, truncate, truncate_in_zone};
+use sql_types::types::datetime::unit::Unit;
+use sql_types::types::datetime::{MICROS_PER_DAY, calendar, zone};
+use sql_types::types::numeric::units::{POWERS, Units};
 use std::cmp::Ordering;
 
 pub(super) const SAFE: &[Line] = &[

@@ -1,7 +1,6 @@
 //! The arguments of a call over columns, and loops over them that the compiler can unroll: no branch for nulls,
 //! constants or errors inside.
 
-use crate::cancel::CancelToken;
 use crate::size::BATCH_BYTES;
 use datafusion::arrow::array::{
     Array, ArrayRef, ArrowPrimitiveType, AsArray, BinaryViewArray, BooleanArray, PrimitiveArray,
@@ -12,6 +11,7 @@ use datafusion::arrow::datatypes::{
     ArrowNativeType, DataType, Float32Type, Float64Type, Int16Type, Int32Type, Int64Type, UInt32Type,
 };
 use jiff::tz::TimeZone;
+use sql_catalog::cancel::CancelToken;
 use sql_types::Oid;
 use sql_types::types::locale::{Ctype, Locale};
 use std::borrow::Cow;

@@ -2,10 +2,10 @@
 
 use super::Line;
 use super::input::Input;
-use crate::types::Datum;
-use crate::types::jsonb::{self, Value};
 use datafusion::arrow::array::{ArrayRef, BinaryViewBuilder};
 use sql_functions::document::{Compiled, Filter};
+use sql_types::types::Datum;
+use sql_types::types::jsonb::{self, Value};
 use std::sync::Arc;
 
 pub(super) const SAFE: &[Line] = &[

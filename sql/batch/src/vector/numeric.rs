@@ -2,11 +2,11 @@
 
 use super::Line;
 use super::input::{Input, Lane, widened};
-use crate::Result;
 use crate::decimal::{NumericBuilder, Numerics, count, units};
-use crate::types::Numeric;
-use crate::types::numeric::units::{MAX_UNIT_SCALE, POWERS, Units};
 use datafusion::arrow::array::{Array, ArrayRef, AsArray};
+use sql_types::Result;
+use sql_types::types::Numeric;
+use sql_types::types::numeric::units::{MAX_UNIT_SCALE, POWERS, Units};
 use std::cmp::Ordering;
 
 pub(super) const SAFE: &[Line] = &[

@@ -2,15 +2,15 @@
 
 use super::find;
 use super::input::{Arg, Input};
-use crate::Oid;
-use crate::cancel::CancelToken;
-use crate::catalog::CatalogSnapshot;
 use crate::column::{ColumnBuilder, ColumnReader};
-use crate::expr::CallContext;
-use crate::info::SessionInfo;
-use crate::registry::{ProcRow, Registry};
-use crate::types::{Datum, Numeric};
 use proptest::prelude::*;
+use sql_catalog::cancel::CancelToken;
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_plan::expr::CallContext;
+use sql_state::info::SessionInfo;
+use sql_types::Oid;
+use sql_types::registry::{ProcRow, Registry};
+use sql_types::types::{Datum, Numeric};
 
 /// Values that reach every branch: short and long, special, of both signs and many scales.
 fn numeric() -> impl Strategy<Value = Datum> {
@@ -71,7 +71,7 @@ fn document() -> impl Strategy<Value = Datum> {
         "1.0",
     ];
     proptest::sample::select(TEXTS)
-        .prop_map(|text| Datum::Bytes(crate::types::jsonb::from_text(text).unwrap()))
+        .prop_map(|text| Datum::Bytes(sql_types::types::jsonb::from_text(text).unwrap()))
 }
 
 /// These bytes are small numbers of either sign, in a `vector` and in a `halfvec`. A few vectors have another length.
@@ -123,12 +123,12 @@ fn column(values: &[Datum], ty: Oid, constant: bool) -> Arg {
 }
 
 /// Text format of a result, or the error's code.
-fn show(value: crate::Result<Datum>) -> String {
+fn show(value: sql_types::Result<Datum>) -> String {
     value.map_or_else(|e| e.code().code().to_owned(), |v| format!("{v:?}"))
 }
 
 fn catalog_with(locale: &str) -> CatalogSnapshot {
-    use crate::catalog::{DatabaseDescriptor, DatabaseLocale, Descriptor};
+    use sql_catalog::catalog::{DatabaseDescriptor, DatabaseLocale, Descriptor};
     let locale = DatabaseLocale { collate: locale.into(), ctype: locale.into(), icu: None, builtin: None };
     let database = DatabaseDescriptor { oid: DatabaseDescriptor::TEMPLATE1, locale, ..Default::default() };
     CatalogSnapshot::of(database.oid, std::iter::once(Descriptor::Database(database)))

@@ -1,10 +1,11 @@
 //! `row_number`, `rank` and `dense_rank` need only the row before. A window with no other call holds no partition.
 
+use sql_plan::plan::compare_keys;
+use sql_plan::plan::window::{What, WindowWork};
+use sql_types::Result;
+use sql_types::types::Datum;
+
 use super::same;
-use crate::Result;
-use crate::plan::compare_keys;
-use crate::plan::window::{What, WindowWork};
-use crate::types::Datum;
 
 #[derive(Default)]
 pub(super) struct Ranking {

@@ -5,10 +5,10 @@ use super::coerce::{place, without_base_cast};
 use super::resolve::Candidate;
 use super::scope::Clause;
 use super::walk::{any, children, find_deep, own_column, same};
-use crate::catalog::FunctionDescriptor;
-use crate::ir::{Aggregate, Expr, ExprKind, FromKind, Offset, SortKey, WindowCall};
-use crate::registry::{AggregateKind, ProcRow, Registry};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::catalog::FunctionDescriptor;
+use sql_catalog::ir::{Aggregate, Expr, ExprKind, FromKind, Offset, SortKey, WindowCall};
+use sql_types::registry::{AggregateKind, ProcRow, Registry};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, Function};
 
 /// A built-in or user-defined aggregate.

@@ -1,11 +1,11 @@
 //! Converts a table's row to the row type of an ancestor, or to the composite type of a typed table.
 
 use super::Binder;
-use crate::ir::{CastKind, Expr, ExprKind};
-use crate::oid::derived::{relation_of_row_type, row_type};
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result};
 use rustc_hash::FxHashSet;
+use sql_catalog::ir::{CastKind, Expr, ExprKind};
+use sql_types::oid::derived::{relation_of_row_type, row_type};
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result};
 
 /// `num_nulls`: unlike IS NULL, it distinguishes a missing row from a row of nulls.
 const NUM_NULLS: Oid = Oid(438);

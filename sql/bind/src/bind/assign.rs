@@ -5,10 +5,10 @@ use super::coerce::place;
 use super::row::row_fields;
 use super::scope::Clause;
 use super::subfield::is_part;
-use crate::catalog::{Column, Identity, TableDescriptor};
-use crate::ir::{Expr, ExprKind, Offset};
-use crate::syntax::lexer::offset_of;
-use crate::{Result, SqlError, SqlState};
+use sql_catalog::catalog::{Column, Identity, TableDescriptor};
+use sql_catalog::ir::{Expr, ExprKind, Offset};
+use sql_syntax::lexer::offset_of;
+use sql_types::{Result, SqlError, SqlState};
 use sqlparser::ast::{self, Assignment, AssignmentTarget, Spanned};
 use std::borrow::Cow;
 

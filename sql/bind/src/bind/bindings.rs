@@ -3,13 +3,13 @@
 use super::Binder;
 use super::row_key::record_of;
 use super::stored::Naming;
-use crate::catalog::{
+use sql_catalog::catalog::{
     Bindings, CALL_KEY, CatalogSnapshot, Descriptor, EXTENSION_KEY, StoredQuery, StoredRowType,
     TableDescriptor,
 };
-use crate::ir::{ColumnRef, Expr, ExprKind, FromColumn, FromEntry, FromKind, Offset, Query};
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result};
+use sql_catalog::ir::{ColumnRef, Expr, ExprKind, FromColumn, FromEntry, FromKind, Offset, Query};
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result};
 use std::sync::Arc;
 
 impl Binder<'_> {
@@ -182,7 +182,7 @@ impl Binder<'_> {
         if let Some(stored) =
             table.and_then(|table| self.stored_relations().iter().find(|it| it.oid == table.oid()))
         {
-            flags = dropped(crate::oid::derived::row_type(stored.oid), &stored.columns);
+            flags = dropped(sql_types::oid::derived::row_type(stored.oid), &stored.columns);
         } else if let FromKind::Functions { calls, .. } = &entry.kind {
             for function in calls {
                 flags.extend(match self.stored_row_type(function.call.ty.oid) {

@@ -2,20 +2,20 @@
 //! expressions, which are evaluated without a session.
 
 use super::{BindContext, bind_expr_text, bind_stored_expr, bind_with_calls, is_polymorphic};
-use crate::catalog::stored_text::FUNCTION_OID_PREFIX;
-use crate::catalog::{CatalogSnapshot, FunctionDescriptor, TableDescriptor};
-use crate::info::SessionInfo;
-use crate::ir::{Expr, ExprKind, Properties, rewrite};
-use crate::privilege::member::has_privileges_of;
-use crate::registry::{ProcRow, Registry};
-use crate::syntax::escapes::with_marks;
-use crate::syntax::lexer::tokens;
-use crate::syntax::parse_function;
-use crate::syntax::plpgsql::program::{Command, Header, Op, Program, QuerySource, Reading, ReturnKind};
-use crate::types::TypeRef;
-use crate::words::FunctionLanguage;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::catalog::stored_text::FUNCTION_OID_PREFIX;
+use sql_catalog::catalog::{CatalogSnapshot, FunctionDescriptor, TableDescriptor};
+use sql_catalog::ir::{Expr, ExprKind, Properties, rewrite};
+use sql_catalog::privilege::member::has_privileges_of;
+use sql_state::info::SessionInfo;
+use sql_syntax::escapes::with_marks;
+use sql_syntax::lexer::tokens;
+use sql_syntax::parse_function;
+use sql_syntax::plpgsql::program::{Command, Header, Op, Program, QuerySource, Reading, ReturnKind};
+use sql_syntax::words::FunctionLanguage;
+use sql_types::registry::{ProcRow, Registry};
+use sql_types::types::TypeRef;
 use sql_types::version::PostgresVersion;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::tokenizer::Token;
 use std::borrow::Cow;
 

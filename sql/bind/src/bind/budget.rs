@@ -6,9 +6,9 @@
 //!
 //! A statement within the limit can still take long to bind, so the budget also looks for a cancel request or a timeout.
 
-use crate::info::SessionInfo;
-use crate::ir::{Expr, Query};
-use crate::{Result, SqlError, SqlState};
+use sql_catalog::ir::{Expr, Query};
+use sql_state::info::SessionInfo;
+use sql_types::{Result, SqlError, SqlState};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicUsize};

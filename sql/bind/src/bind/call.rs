@@ -8,15 +8,15 @@ use super::row::row_fields;
 use super::scope::Clause;
 use super::stored::Naming;
 use super::{Binder, ParamTypes};
-use crate::catalog::{BuiltinClass, FunctionDescriptor};
-use crate::ir::{CastKind, Expr, ExprKind, Offset, SPREAD};
-use crate::privilege::builtin::require_builtin;
-use crate::registry::{ProcKind, ProcRow, Registry, extension};
-use crate::syntax::lexer::offset_of;
-use crate::syntax::rewrite::mark_of;
-use crate::types::{Datum, TypeRef};
-use crate::words::Privileges;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::catalog::{BuiltinClass, FunctionDescriptor};
+use sql_catalog::ir::{CastKind, Expr, ExprKind, Offset, SPREAD};
+use sql_catalog::privilege::builtin::require_builtin;
+use sql_syntax::lexer::offset_of;
+use sql_syntax::rewrite::mark_of;
+use sql_syntax::words::Privileges;
+use sql_types::registry::{ProcKind, ProcRow, Registry, extension};
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{
     self, DuplicateTreatment, Function, FunctionArg, FunctionArgExpr, FunctionArgumentClause,
     FunctionArguments,
@@ -448,7 +448,7 @@ impl Binder<'_> {
     fn fill_defaults(&mut self, row: &ProcRow, slots: Vec<Option<Expr>>, at: Offset) -> Result<Vec<Expr>> {
         let first = row.args.len() - usize::from(row.defaults);
         let defaults = match row.default_text {
-            Some(text) => crate::syntax::expression(&format!("ROW({text})"))?,
+            Some(text) => sql_syntax::expression(&format!("ROW({text})"))?,
             None => ast::Expr::Tuple(Vec::new()),
         };
         let defaults = row_fields(&defaults).unwrap_or(&[]);

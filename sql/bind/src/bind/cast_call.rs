@@ -5,10 +5,10 @@ use super::Binder;
 use super::call::is_system;
 use super::resolve::{Found, Routine};
 use super::scope::Clause;
-use crate::ir::{CastKind, Expr, ExprKind};
-use crate::registry::{CastContext, Registry};
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::ir::{CastKind, Expr, ExprKind};
+use sql_types::registry::{CastContext, Registry};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::Function;
 
 /// SQL has no syntax for an assignment cast, and CAST would truncate where an assignment fails.

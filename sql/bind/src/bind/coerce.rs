@@ -6,14 +6,15 @@ mod domain;
 pub use domain::declared_type;
 pub(super) use domain::without_base_cast;
 
+use sql_catalog::catalog::{FunctionDescriptor, UserCastMethod};
+use sql_catalog::ir::{ArrayElementCast, CastKind, Expr, ExprKind, Offset};
+use sql_types::registry::{CastContext, CastMethod, RangeRow, Registry};
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::Binder;
 use super::row_key::record_of;
 use super::tid_range::with_page_number;
-use crate::catalog::{FunctionDescriptor, UserCastMethod};
-use crate::ir::{ArrayElementCast, CastKind, Expr, ExprKind, Offset};
-use crate::registry::{CastContext, CastMethod, RangeRow, Registry};
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
 
 /// The pseudo-types that stand for any type.
 pub fn is_polymorphic(oid: Oid) -> bool {

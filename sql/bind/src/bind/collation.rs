@@ -3,10 +3,10 @@
 use super::coerce::place;
 use super::names::Names;
 use super::{BindContext, Binder};
-use crate::catalog::CatalogSnapshot;
-use crate::ir::{Expr, ExprKind, Offset};
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::ir::{Expr, ExprKind, Offset};
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, ObjectName};
 
 /// Where the collation of a value comes from.

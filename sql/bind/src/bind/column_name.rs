@@ -80,7 +80,7 @@ impl Binder<'_> {
             return last_part(array);
         }
         let oid = element.unwrap_or(ty.oid);
-        match crate::registry::Registry::get().type_by_oid(oid) {
+        match sql_types::registry::Registry::get().type_by_oid(oid) {
             Some(row) => Some(row.name.to_owned()),
             None => {
                 let found = self.catalog.get(oid).or_else(|| self.catalog.relation_of(oid));

@@ -3,15 +3,15 @@
 use super::coerce::place;
 use super::scope::Clause;
 use super::{Binder, bind_stored_expr, conjuncts_of, is_implied, output_type, same_over, with_times_read};
-use crate::catalog::IndexDescriptor;
-use crate::catalog::{Descriptor, IndexState, TableDescriptor};
-use crate::ir::{
+use sql_catalog::catalog::IndexDescriptor;
+use sql_catalog::catalog::{Descriptor, IndexState, TableDescriptor};
+use sql_catalog::ir::{
     Arbiter, ColumnRef, ConflictAction, Expr, ExprKind, FromEntry, FromIndex, FromKind, OnConflict, rewrite,
 };
-use crate::syntax::lexer::offset_of;
-use crate::syntax::{ConflictElement, conflict_element};
-use crate::types::TypeRef;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_syntax::lexer::offset_of;
+use sql_syntax::{ConflictElement, conflict_element};
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, ConflictTarget, OnConflictAction};
 use std::sync::Arc;
 
@@ -102,11 +102,11 @@ impl Binder<'_> {
                     keys.push(Expr::new(ExprKind::Column(own), self.base_type(column.ty)));
                 }
                 ConflictElement::Expression(text) => {
-                    let tree = crate::syntax::expression(text).map_err(here)?;
+                    let tree = sql_syntax::expression(text).map_err(here)?;
                     keys.push(self.expr_in(Clause::Default, &tree).map_err(here)?);
                 }
                 ConflictElement::Predicate(text) => {
-                    let tree = crate::syntax::expression(text).map_err(here)?;
+                    let tree = sql_syntax::expression(text).map_err(here)?;
                     condition = Some(self.condition(Clause::Where, "WHERE", &tree).map_err(here)?);
                 }
             }

@@ -10,14 +10,14 @@ use super::subfield::is_part;
 use super::updatable::Command;
 use super::walk::any;
 use super::written::Change;
-use crate::catalog::{Column, Descriptor, Identity, TableDescriptor};
-use crate::ir::{
+use sql_catalog::catalog::{Column, Descriptor, Identity, TableDescriptor};
+use sql_catalog::ir::{
     Expr, ExprKind, FromItem, InsertSource, Modify, ModifyKind, Offset, Overriding, Query, Target,
 };
-use crate::syntax::lexer::offset_of;
-use crate::syntax::only::follows_only;
-use crate::syntax::rewrite::{SYSTEM_VALUE, USER_VALUE, cursor_of, mark_of};
-use crate::{Result, SqlError, SqlState};
+use sql_syntax::lexer::offset_of;
+use sql_syntax::only::follows_only;
+use sql_syntax::rewrite::{SYSTEM_VALUE, USER_VALUE, cursor_of, mark_of};
+use sql_types::{Result, SqlError, SqlState};
 use sqlparser::ast::{
     self, FromTable, OnInsert, SetExpr, Spanned, Statement, TableFactor, TableObject, UpdateTableFromKind,
 };

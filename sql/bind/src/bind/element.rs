@@ -4,11 +4,11 @@
 use super::Binder;
 use super::coerce::place;
 use super::subfield::Assigned;
-use crate::ir::{ARRAY_STORE, Expr, ExprKind, HSTORE_STORE, JSONB_STORE, Subscript};
-use crate::registry::CastContext;
-use crate::syntax::lexer::offset_of;
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::ir::{ARRAY_STORE, Expr, ExprKind, HSTORE_STORE, JSONB_STORE, Subscript};
+use sql_syntax::lexer::offset_of;
+use sql_types::registry::CastContext;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{AccessExpr, Spanned};
 
 impl Binder<'_> {

@@ -7,13 +7,13 @@ use super::membership::join;
 use super::row::{check_row_lengths, constructor_fields, null_value_test, row_compare_op, row_fields};
 use super::scope::Clause;
 use super::span::{end_of_expr, start_of_expr};
-use crate::ir::{BoolTest, CastKind, Expr, ExprKind, Offset, rewrite};
-use crate::registry::{CastContext, Registry};
-use crate::syntax::lexer::offset_of;
-use crate::syntax::rewrite::mark_of;
-use crate::syntax::xml::DOCUMENT;
-use crate::types::TypeRef;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::ir::{BoolTest, CastKind, Expr, ExprKind, Offset, rewrite};
+use sql_syntax::lexer::offset_of;
+use sql_syntax::rewrite::mark_of;
+use sql_syntax::xml::DOCUMENT;
+use sql_types::registry::{CastContext, Registry};
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, BinaryOperator, Spanned, UnaryOperator};
 
 impl Binder<'_> {

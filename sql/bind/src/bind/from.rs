@@ -6,18 +6,18 @@ use super::scope::{Clause, Item, ItemColumn};
 use super::select::output_columns;
 use super::special::session_word;
 use super::stored::Naming;
-use crate::catalog::{Descriptor, TableDescriptor, VirtualTable, sagas, virtual_named_in};
-use crate::ir::{
+use sql_catalog::catalog::{Descriptor, TableDescriptor, VirtualTable, sagas, virtual_named_in};
+use sql_catalog::ir::{
     ColumnRef, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind, JoinKind, Offset,
     TableFunction,
 };
-use crate::registry::Registry;
-use crate::syntax::lexer::offset_of;
-use crate::syntax::only::follows_only;
-use crate::syntax::rewrite::join_alias;
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_syntax::lexer::offset_of;
+use sql_syntax::only::follows_only;
+use sql_syntax::rewrite::join_alias;
+use sql_types::registry::Registry;
+use sql_types::types::{Datum, TypeRef};
 use sql_types::version::PostgresVersion;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{
     self, JoinConstraint, JoinOperator, TableAlias, TableFactor, TableSampleKind, TableWithJoins,
 };
@@ -538,7 +538,7 @@ fn rename_columns(entry: &mut FromEntry, alias: &TableAlias) -> Result<()> {
 
 /// A view that has a function of its name over a span of time is that function over all time: its rows are streamed.
 fn history_call(view: &VirtualTable) -> Option<FromKind> {
-    let is_over_span = |row: &&&crate::registry::ProcRow| *row.args == [Oid::TIMESTAMPTZ; 2];
+    let is_over_span = |row: &&&sql_types::registry::ProcRow| *row.args == [Oid::TIMESTAMPTZ; 2];
     let function = Registry::get().procs_named(view.name).iter().find(is_over_span)?.oid;
     let end = |micros| Expr::new(ExprKind::Const(Datum::Timestamp(micros)), TypeRef::of(Oid::TIMESTAMPTZ));
     let call = ExprKind::SetCall { function, args: vec![end(i64::MIN), end(i64::MAX)] };

@@ -8,12 +8,12 @@ use super::aggregate::{aggregate_level, find_aggregate};
 use super::coerce::place;
 use super::scope::{Clause, Level};
 use super::walk::{children, find, has_subquery, same};
-use crate::catalog::builtin::rows_of;
-use crate::catalog::{Descriptor, virtual_table_by_oid};
-use crate::ir::{ColumnRef, Distinct, Expr, ExprKind, FromKind, Offset, Query, rewrite};
-use crate::syntax::rewrite::{DISTINCT_SETS, mark_of};
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::catalog::builtin::rows_of;
+use sql_catalog::catalog::{Descriptor, virtual_table_by_oid};
+use sql_catalog::ir::{ColumnRef, Distinct, Expr, ExprKind, FromKind, Offset, Query, rewrite};
+use sql_syntax::rewrite::{DISTINCT_SETS, mark_of};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, GroupByExpr};
 use std::collections::BTreeSet;
 

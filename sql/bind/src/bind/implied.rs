@@ -1,10 +1,11 @@
 //! Whether a query's filters imply the predicate of a partial index, so that the index has every row that the query wants.
 
+use sql_catalog::ir::{ArrayElementCast, BoolTest, CastKind, Expr, ExprKind, FromIndex};
+use sql_types::registry::Registry;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, types};
+
 use super::walk::same_over;
-use crate::ir::{ArrayElementCast, BoolTest, CastKind, Expr, ExprKind, FromIndex};
-use crate::registry::Registry;
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, types};
 
 /// `predicate` is over range 0, `filters` over `range`.
 pub fn is_implied(predicate: &Expr, filters: &[&Expr], range: FromIndex) -> bool {

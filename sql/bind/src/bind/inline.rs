@@ -7,6 +7,19 @@ mod set_function;
 
 pub use set_function::inline_set_functions;
 
+use sql_catalog::catalog::{CatalogSnapshot, FunctionDescriptor};
+use sql_catalog::ir::{
+    Bound, Distinct, Expr, ExprKind, Offset, Properties, Query, Rewrite, Subquery, SubqueryId, SubqueryKind,
+    can_substitute, rewrite,
+};
+use sql_catalog::privilege::{Object, need};
+use sql_syntax::words::{FunctionLanguage, Privileges};
+use sql_syntax::{Body, only_value};
+use sql_types::registry::{CastContext, Registry};
+use sql_types::types::scalar::is_reg;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result};
+
 use super::body::as_read;
 use super::coerce::place;
 use super::row::null_value_test;
@@ -15,18 +28,6 @@ use super::stored::Naming;
 use super::volatility::{may_change, text_cast_types};
 use super::walk::{children, has_subquery};
 use super::{Binder, ParamTypes};
-use crate::catalog::{CatalogSnapshot, FunctionDescriptor};
-use crate::ir::{
-    Bound, Distinct, Expr, ExprKind, Offset, Properties, Query, Rewrite, Subquery, SubqueryId, SubqueryKind,
-    can_substitute, rewrite,
-};
-use crate::privilege::{Object, need};
-use crate::registry::{CastContext, Registry};
-use crate::syntax::{self, Body, only_value};
-use crate::types::scalar::is_reg;
-use crate::types::{Datum, TypeRef};
-use crate::words::{FunctionLanguage, Privileges};
-use crate::{Oid, Result};
 
 /// An expression may have this many levels after inlining.
 const MAX_LEVELS: usize = 4000;
@@ -169,7 +170,7 @@ impl Binder<'_> {
             None => (self.search_path, self.session),
         };
         let Some(text) = query_of(&*as_read(function, session)?)? else { return Ok(None) };
-        let statements = syntax::parse(&text)?;
+        let statements = sql_syntax::parse(&text)?;
         let [statement] = &statements[..] else { return Ok(None) };
         let Body::Bindable(tree) = &statement.body else { return Ok(None) };
         let mut inner = Binder::new(self.catalog, path, session, &mut params, &text);
@@ -190,7 +191,7 @@ impl Binder<'_> {
         match bound {
             Ok(Bound::Query(query)) => Ok(Some(query)),
             // The planner supports some writes to catalogs that the binder refuses.
-            Err(error) if !is_query && error.code() == crate::SqlState::FEATURE_NOT_SUPPORTED => Ok(None),
+            Err(error) if !is_query && error.code() == sql_types::SqlState::FEATURE_NOT_SUPPORTED => Ok(None),
             Err(error) if !fails_when_run => Err(place(error.unplaced(), at)),
             _ => Ok(None),
         }

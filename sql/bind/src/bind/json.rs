@@ -10,13 +10,13 @@ mod table;
 
 use super::Binder;
 use super::coerce::place;
-use crate::ir::{Expr, ExprKind, Offset};
-use crate::syntax::json::{self as written, Form};
-use crate::syntax::lexer::{end_of, offset_of};
-use crate::types::sql_json::{Format, Operation};
-use crate::types::typmod::is_pseudo;
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::ir::{Expr, ExprKind, Offset};
+use sql_syntax::json::{self as written, Form};
+use sql_syntax::lexer::{end_of, offset_of};
+use sql_types::types::sql_json::{Format, Operation};
+use sql_types::types::typmod::is_pseudo;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::helpers::attached_token::AttachedToken;
 use sqlparser::ast::{self, Function, FunctionArg, FunctionArgExpr, FunctionArguments};
 

@@ -4,11 +4,11 @@ use super::Binder;
 use super::coerce::place;
 use super::names::Names;
 use super::stored::Naming;
-use crate::ir::{CastKind, Expr, ExprKind, Offset, rewrite};
-use crate::types::format::OutputFormat;
-use crate::types::scalar::is_reg;
-use crate::types::{Datum, TypeRef, compare};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::ir::{CastKind, Expr, ExprKind, Offset, rewrite};
+use sql_types::types::format::OutputFormat;
+use sql_types::types::scalar::is_reg;
+use sql_types::types::{Datum, TypeRef, compare};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::Value;
 
 impl Binder<'_> {
@@ -68,10 +68,10 @@ impl Binder<'_> {
             return self.read_later(Datum::text(text), ty, at);
         }
         if self.is_user_defined(to) {
-            if self.is_enum(to) || crate::registry::RangeRow::of_user(to).is_some() {
+            if self.is_enum(to) || sql_types::registry::RangeRow::of_user(to).is_some() {
                 // Invalid input is rejected here, where its position is known.
                 let names = Names { catalog: self.catalog, session: self.session };
-                let io = crate::types::Io { fmt: &self.session.format, lookup: &names, now: None };
+                let io = sql_types::types::Io { fmt: &self.session.format, lookup: &names, now: None };
                 io.input(ty, text).map_err(|e| place(e, at))?;
             }
             return self.read_later(value, ty, at);
@@ -89,7 +89,7 @@ impl Binder<'_> {
             _ if self.bodies.follows_writer() && !self.is_stored() && depends_on_settings(ty, text) => {
                 self.read_later(value, ty, at)
             }
-            _ => match crate::types::input(ty, text, &self.session.format) {
+            _ => match sql_types::types::input(ty, text, &self.session.format) {
                 Ok(read) => Ok(Expr::constant(read, ty).with_at(at)),
                 // Only the names of built-in objects can be read without the catalog.
                 Err(_) if self.element_of(to).is_some_and(is_reg) => self.read_later(value, ty, at),
@@ -102,7 +102,7 @@ impl Binder<'_> {
     pub(super) fn interval_literal(&self, value: &Expr, target: TypeRef) -> Result<Option<Expr>> {
         match (&value.kind, value.ty.oid, target.oid) {
             (ExprKind::Const(Datum::Text(text)), Oid::UNKNOWN, Oid::INTERVAL) if target.typmod >= 0 => {
-                let read = crate::types::input(target, text, &self.session.format);
+                let read = sql_types::types::input(target, text, &self.session.format);
                 Ok(Some(Expr::constant(read.map_err(|e| place(e, value.at))?, target).with_at(value.at)))
             }
             _ => Ok(None),
@@ -125,7 +125,7 @@ fn is_relative(text: &str) -> bool {
 
 /// Whether `TimeZone`, `DateStyle` or `IntervalStyle` decides the value of a literal.
 fn depends_on_settings(ty: TypeRef, text: &str) -> bool {
-    let read = |format: &OutputFormat| crate::types::input(ty, text, format).unwrap_or(Datum::Null);
+    let read = |format: &OutputFormat| sql_types::types::input(ty, text, format).unwrap_or(Datum::Null);
     let usual = read(&OutputFormat::default());
     OutputFormat::time_variants().iter().any(|format| compare(ty.oid, &usual, &read(format)).is_ne())
 }
@@ -142,7 +142,7 @@ pub fn time_literal(e: &Expr) -> Option<&str> {
 pub fn with_times_read(mut stored: Expr, format: &OutputFormat) -> Result<Expr> {
     rewrite::expr(&mut stored, 0, &mut |e, _| {
         // A literal that is invalid under these settings fails when it is evaluated.
-        if let Some(Ok(value)) = time_literal(e).map(|text| crate::types::input(e.ty, text, format)) {
+        if let Some(Ok(value)) = time_literal(e).map(|text| sql_types::types::input(e.ty, text, format)) {
             e.kind = ExprKind::Const(value);
         }
         Ok(())

@@ -13,12 +13,12 @@ use super::Binder;
 use super::aggregate::{AggregateShape, Callee};
 use super::collation::Derived;
 use super::resolve::Candidate;
-use crate::functions::regexp::takes_pattern;
-use crate::ir::{COLLATION_KEY_TEXT, Expr, ExprKind, Offset};
-use crate::registry::{CastContext, OperatorRow, ProcRow, Registry};
-use crate::types::locale::Collation;
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::ir::{COLLATION_KEY_TEXT, Expr, ExprKind, Offset};
+use sql_functions::regexp::takes_pattern;
+use sql_types::registry::{CastContext, OperatorRow, ProcRow, Registry};
+use sql_types::types::locale::Collation;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::Function;
 use std::slice::from_ref;
 

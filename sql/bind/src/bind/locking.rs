@@ -2,13 +2,13 @@
 
 use super::Binder;
 use super::coerce::place;
-use crate::catalog::builtin::PG_CLASS;
-use crate::ir::{
+use sql_catalog::catalog::builtin::PG_CLASS;
+use sql_catalog::ir::{
     Distinct, Expr, ExprKind, FromIndex, FromItem, FromKind, JoinKind, LockWait, Query, RowLock,
 };
-use crate::syntax::{LockName, read_locking};
-use crate::words::LockStrength;
-use crate::{Result, SqlError, SqlState};
+use sql_syntax::words::LockStrength;
+use sql_syntax::{LockName, read_locking};
+use sql_types::{Result, SqlError, SqlState};
 use sqlparser::ast::{LockClause, NonBlock};
 
 impl Binder<'_> {

@@ -6,11 +6,11 @@ use super::collation::{Derived, output_type};
 use super::row::row_fields;
 use super::stored::Naming;
 use super::walk::any;
-use crate::ir::{Expr, ExprKind, MAX_COPIED_NODES, Offset, RowCompareOp};
-use crate::registry::CastContext;
-use crate::syntax::lexer::end_of;
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::ir::{Expr, ExprKind, MAX_COPIED_NODES, Offset, RowCompareOp};
+use sql_syntax::lexer::end_of;
+use sql_types::registry::CastContext;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, BinaryOperator, Spanned};
 
 impl Binder<'_> {

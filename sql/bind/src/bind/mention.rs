@@ -5,15 +5,15 @@ use super::scope::Clause;
 use super::stored::Naming;
 use super::written::Definition;
 use super::{BindContext, Binder, ParamTypes};
-use crate::catalog::{
+use sql_catalog::catalog::{
     Bindings, CatalogSnapshot, Descriptor, FunctionDescriptor, StoredQuery, StoredRelation, TableDescriptor,
 };
-use crate::info::SessionInfo;
-use crate::ir::{Offset, Query, Target};
-use crate::syntax::lexer::{end_of, offset_of};
-use crate::syntax::{self, Body};
-use crate::types::TypeRef;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::ir::{Offset, Query, Target};
+use sql_state::info::SessionInfo;
+use sql_syntax::Body;
+use sql_syntax::lexer::{end_of, offset_of};
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, ObjectName};
 use std::cell::RefCell;
 use std::ops::Range;
@@ -129,13 +129,13 @@ fn traced(
         Ok(found)
     };
     let found = match kind {
-        TextKind::Query(..) => syntax::parse(text).and_then(|statements| match statements.first() {
-            Some(syntax::Statement { body: Body::Bindable(tree), .. }) => {
+        TextKind::Query(..) => sql_syntax::parse(text).and_then(|statements| match statements.first() {
+            Some(sql_syntax::Statement { body: Body::Bindable(tree), .. }) => {
                 trace(&|binder| binder.own_definition(tree).map(Definition::into_outline))
             }
             _ => Ok(Mentions::default()),
         }),
-        _ => syntax::with_expression(text, |tree| trace(&|binder| binder.trace_expr(tree, kind))),
+        _ => sql_syntax::with_expression(text, |tree| trace(&|binder| binder.trace_expr(tree, kind))),
     };
     found.unwrap_or_default()
 }
@@ -143,7 +143,7 @@ fn traced(
 /// Fails with 42501 if the WHEN of a new trigger names a schema that the role may not use. Other errors are reported when its
 /// stored text is bound.
 pub fn check_trigger_schemas(cx: &mut BindContext<'_>, text: &str, table: &TableDescriptor) -> Result<()> {
-    let bound = syntax::with_expression(text, |tree| {
+    let bound = sql_syntax::with_expression(text, |tree| {
         let mut binder = Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, text);
         binder.names = Naming::Noted(RefCell::default());
         // The bodies of its functions run with the privileges of the writer.

@@ -5,14 +5,14 @@ use super::dml::{Parts, check_width, overriding_of};
 use super::scope::Clause;
 use super::updatable::Command;
 use super::{Binder, system_column_name};
-use crate::catalog::{Descriptor, TableDescriptor};
-use crate::ir::{
+use sql_catalog::catalog::{Descriptor, TableDescriptor};
+use sql_catalog::ir::{
     Expr, ExprKind, FromItem, InsertSource, JoinKind, MatchKind, MergeAction, MergeClause, ModifyKind,
     Offset, TABLE_OID, Target,
 };
-use crate::syntax::lexer::offset_of;
-use crate::syntax::rewrite::{DEFAULT_VALUES, mark_of};
-use crate::{Result, SqlError, SqlState};
+use sql_syntax::lexer::offset_of;
+use sql_syntax::rewrite::{DEFAULT_VALUES, mark_of};
+use sql_types::{Result, SqlError, SqlState};
 use sqlparser::ast::{self, MergeClauseKind, MergeInsertKind, MergeUpdateKind, Spanned, TableFactor};
 
 impl Binder<'_> {

@@ -8,17 +8,17 @@ mod reg;
 mod saga;
 mod text_search;
 
-use crate::catalog::builtin::definition::File;
-use crate::catalog::{CatalogSnapshot, Descriptor, virtual_table_by_oid, virtual_table_in};
-use crate::info::{SessionInfo, with_pg_catalog};
-use crate::oid::derived;
-use crate::privilege::item::{item_text, read_item};
-use crate::privilege::object::require_schema;
-use crate::quote::quote_identifier;
-use crate::registry::{OperatorRow, ProcRow, Registry};
-use crate::types::{self, EnumLabels, RowShape, TypeLookup, TypeRef};
-use crate::words::Privileges;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::catalog::builtin::definition::File;
+use sql_catalog::catalog::{CatalogSnapshot, Descriptor, virtual_table_by_oid, virtual_table_in};
+use sql_catalog::privilege::item::{item_text, read_item};
+use sql_catalog::privilege::object::require_schema;
+use sql_state::info::{SessionInfo, with_pg_catalog};
+use sql_syntax::words::Privileges;
+use sql_types::oid::derived;
+use sql_types::quote::quote_identifier;
+use sql_types::registry::{OperatorRow, ProcRow, Registry};
+use sql_types::types::{self, EnumLabels, RowShape, TypeLookup, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::{Arc, OnceLock};
 
 /// Looks names up and prints them.
@@ -209,7 +209,7 @@ impl Names<'_> {
         Some((element.schema, format!("_{}", element.name)))
     }
 
-    fn element_descriptor(&self, array: Oid) -> Option<&crate::catalog::TypeDescriptor> {
+    fn element_descriptor(&self, array: Oid) -> Option<&sql_catalog::catalog::TypeDescriptor> {
         self.catalog.type_by_oid(self.catalog.user_array_element(array)?)
     }
 

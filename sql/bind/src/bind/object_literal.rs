@@ -6,13 +6,13 @@ use super::mention::TextKind;
 use super::names::Names;
 use super::scope::Clause;
 use super::stored::Naming;
-use crate::catalog::{Bindings, literal_key, role_key, role_of_key};
-use crate::info::SessionInfo;
-use crate::quote::quote_identifier;
-use crate::types::scalar::is_reg;
-use crate::types::{Datum, EnumLabels, Io, RowShape, TypeLookup, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::catalog::{Bindings, literal_key, role_key, role_of_key};
+use sql_state::info::SessionInfo;
+use sql_types::quote::quote_identifier;
+use sql_types::types::scalar::is_reg;
+use sql_types::types::{Datum, EnumLabels, Io, RowShape, TypeLookup, TypeRef};
 use sql_types::version::PostgresVersion;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// Fails with 0A000 if the bindings of a new definition have a role: nothing would keep that role from being dropped.

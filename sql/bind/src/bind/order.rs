@@ -6,14 +6,14 @@ use super::collation::output_type;
 use super::group::split::over_subquery;
 use super::scope::Clause;
 use super::walk::{has_subquery, own_column, same};
-use crate::ir::{
+use sql_catalog::ir::{
     COLLATION_KEY, Distinct, Expr, ExprKind, FromIndex, MAX_COPIED_NODES, Query, ROW_COLLATION_KEY, Rewrite,
     SortKey, Target,
 };
-use crate::registry::{CastContext, Registry};
-use crate::syntax::lexer::offset_of;
-use crate::syntax::rewrite::is_counted;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_syntax::lexer::offset_of;
+use sql_syntax::rewrite::is_counted;
+use sql_types::registry::{CastContext, Registry};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, LimitClause, OrderByKind, OrderByOptions, OrderBySort, Spanned};
 use std::mem::take;
 
@@ -309,6 +309,6 @@ impl Binder<'_> {
     }
 }
 
-fn non_integer(clause: &str, at: crate::ir::Offset) -> SqlError {
+fn non_integer(clause: &str, at: sql_catalog::ir::Offset) -> SqlError {
     place(SqlError::new(SqlState::SYNTAX_ERROR, format!("non-integer constant in {clause}")), at)
 }

@@ -6,12 +6,12 @@ use super::call::Arguments;
 use super::coerce::place;
 use super::resolve::{Candidate, Found, unhidden};
 use super::{BindContext, Binder};
-use crate::catalog::{FunctionArg, FunctionDescriptor};
-use crate::ir::{Expr, Offset};
-use crate::registry::CastContext;
-use crate::syntax::lexer::offset_of;
-use crate::types::TypeRef;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::catalog::{FunctionArg, FunctionDescriptor};
+use sql_catalog::ir::{Expr, Offset};
+use sql_syntax::lexer::offset_of;
+use sql_types::registry::CastContext;
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, Function};
 
 /// A bound CALL.

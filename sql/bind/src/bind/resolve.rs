@@ -9,12 +9,13 @@ mod routine;
 pub(super) use named::positions;
 pub(super) use routine::{Positional, Routine, unhidden};
 
+use sql_catalog::ir::{Expr, Offset};
+use sql_types::registry::{CastContext, OperatorKind, OperatorRow, ProcRow, RangeRow, Registry};
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::Binder;
 use super::coerce::{is_any_family, is_compatible_family, is_polymorphic, place};
-use crate::ir::{Expr, Offset};
-use crate::registry::{CastContext, OperatorKind, OperatorRow, ProcRow, RangeRow, Registry};
-use crate::types::TypeRef;
-use crate::{Oid, Result, SqlError, SqlState};
 
 /// A statement remembers this many operators, which are searched one by one.
 const MAX_RESOLVED_OPERATORS: usize = 16;

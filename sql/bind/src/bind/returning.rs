@@ -7,11 +7,11 @@ use super::Binder;
 use super::coerce::place;
 use super::scope::{Clause, Level};
 use super::stored::Naming;
-use crate::ir::{Expr, ExprKind, Offset, Target};
-use crate::syntax::lexer::offset_of;
-use crate::syntax::rewrite::mark_of;
-use crate::types::TypeRef;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::ir::{Expr, ExprKind, Offset, Target};
+use sql_syntax::lexer::offset_of;
+use sql_syntax::rewrite::mark_of;
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, SelectItem};
 
 const ROWS: [(&str, Oid); 2] = [("old", Oid::RETURNING_OLD), ("new", Oid::RETURNING_NEW)];

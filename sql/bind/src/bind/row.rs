@@ -8,11 +8,11 @@ use super::Binder;
 use super::coerce::{place, vector_element};
 use super::collation::output_type;
 use super::row_key::record_of;
-use crate::ir::{CastKind, ColumnRef, CteBody, Expr, ExprKind, FromKind, Offset, Query, Subscript};
-use crate::registry::CastContext;
-use crate::syntax::lexer::offset_of;
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::ir::{CastKind, ColumnRef, CteBody, Expr, ExprKind, FromKind, Offset, Query, Subscript};
+use sql_syntax::lexer::offset_of;
+use sql_types::registry::CastContext;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, AccessExpr, Spanned};
 
 /// Of an array, as in PostgreSQL.

@@ -5,11 +5,11 @@ use super::Binder;
 use super::coerce::place;
 use super::collation::output_type;
 use super::locale::indeterminate;
-use crate::catalog::CatalogSnapshot;
-use crate::ir::{CastKind, Expr, ExprKind};
-use crate::types::record::{NESTED_END, NESTED_START};
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError};
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::ir::{CastKind, Expr, ExprKind};
+use sql_types::types::record::{NESTED_END, NESTED_START};
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError};
 use std::borrow::Cow;
 
 /// The type `record`. If a field is sorted by collation, the type has a collation too, so code that cannot see the fields knows that

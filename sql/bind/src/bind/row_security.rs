@@ -1,16 +1,17 @@
 //! Reading a table under row security: a subquery of the rows that the policies allow replaces the table in FROM. System
 //! columns, the row type and samples come from the table inside that subquery.
 
-use super::Binder;
-use super::security::{all_of, both, reject_silence};
-use crate::Result;
-use crate::catalog::{Descriptor, TableDescriptor};
-use crate::ir::{
+use sql_catalog::catalog::{Descriptor, TableDescriptor};
+use sql_catalog::ir::{
     ColumnRef, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind, Query, Sample, Target,
     rewrite,
 };
-use crate::privilege::is_subject;
-use crate::words::PolicyCommand;
+use sql_catalog::privilege::is_subject;
+use sql_syntax::words::PolicyCommand;
+use sql_types::Result;
+
+use super::Binder;
+use super::security::{all_of, both, reject_silence};
 
 impl Binder<'_> {
     /// A table's row security subquery; `None`: all rows are visible. Its columns are those given.

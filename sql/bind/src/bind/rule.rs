@@ -11,7 +11,7 @@ mod rows;
 
 pub use definition::bind_rule;
 
-use crate::ir::FromIndex;
+use sql_catalog::ir::FromIndex;
 
 const OLD: FromIndex = FromIndex(0);
 const NEW: FromIndex = FromIndex(1);

@@ -4,10 +4,10 @@ use super::Binder;
 use super::coerce::place;
 use super::row_security::add_sample;
 use super::scope::{Clause, Item};
-use crate::ir::{Expr, FromItem, Offset, Sample, SampleMethod};
-use crate::registry::CastContext;
-use crate::syntax::sample::SampleClause;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::ir::{Expr, FromItem, Offset, Sample, SampleMethod};
+use sql_syntax::sample::SampleClause;
+use sql_types::registry::CastContext;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast;
 
 impl Binder<'_> {

@@ -7,12 +7,13 @@
 //! 2. the object of PostgreSQL or of an extension that has the name, for which no binding is recorded;
 //! 3. in a text that a release stored without its bindings, the object in the definition's own schema (`Binder::unbound`).
 
+use sql_catalog::catalog::Bindings;
+use sql_state::info::with_pg_catalog;
+use sql_types::Oid;
+use sql_types::registry::{CastContext, extension};
+
 use super::stored::Naming;
 use super::{Binder, ParamTypes};
-use crate::Oid;
-use crate::catalog::Bindings;
-use crate::info::with_pg_catalog;
-use crate::registry::{CastContext, extension};
 
 impl ParamTypes {
     /// Names the schema of the object whose stored text is bound, where no table in scope shows it.

@@ -8,18 +8,20 @@ use super::scope::Clause;
 use super::stored::Naming;
 use super::updatable::{TARGET, target_column};
 use super::{BindContext, Binder, ParamTypes, conjuncts_of};
-use crate::catalog::{CatalogSnapshot, Descriptor, Policy, PolicyPredicate, StoredQuery, TableDescriptor};
-use crate::info::SessionInfo;
-use crate::ir::{
+use sql_catalog::catalog::{
+    CatalogSnapshot, Descriptor, Policy, PolicyPredicate, StoredQuery, TableDescriptor,
+};
+use sql_catalog::ir::{
     CheckedRow, ConflictAction, Expr, ExprKind, FromItem, JoinKind, Modify, ModifyKind, Rewrite, RowCheck,
     TABLE_OID, rewrite,
 };
-use crate::privilege::is_subject;
-use crate::privilege::member::has_privileges_of;
-use crate::privilege::need::target_use;
-use crate::types::{Datum, TypeRef};
-use crate::words::{PolicyCommand, Privileges};
-use crate::{Oid, Result, SqlError, SqlState, syntax};
+use sql_catalog::privilege::is_subject;
+use sql_catalog::privilege::member::has_privileges_of;
+use sql_catalog::privilege::need::target_use;
+use sql_state::info::SessionInfo;
+use sql_syntax::words::{PolicyCommand, Privileges};
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::cell::RefCell;
 use std::sync::Arc;
 
@@ -86,7 +88,8 @@ fn over_row<'b>(mut binder: Binder<'b>, table: &TableDescriptor, text: &str) -> 
     binder.guarded.push(table.oid);
     binder.push_level();
     binder.add_own_table(table)?;
-    let condition = syntax::with_expression(text, |tree| binder.condition(Clause::Where, "POLICY", tree))?;
+    let condition =
+        sql_syntax::with_expression(text, |tree| binder.condition(Clause::Where, "POLICY", tree))?;
     Ok((binder, condition))
 }
 

@@ -6,14 +6,14 @@ use super::collation::output_type;
 use super::locking::reject_on_values;
 use super::scope::Clause;
 use super::walk::same;
-use crate::ir::{
+use sql_catalog::ir::{
     ColumnRef, CteBody, Distinct, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromKind, Query, SetOp,
     SetOpKind, Target,
 };
-use crate::syntax::lexer::offset_of;
-use crate::syntax::rewrite::{ALL_FIELDS, NO_COLUMNS, mark_of};
-use crate::types::TypeRef;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_syntax::lexer::offset_of;
+use sql_syntax::rewrite::{ALL_FIELDS, NO_COLUMNS, mark_of};
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{
     self, AccessExpr, SelectItem, SelectItemQualifiedWildcardKind, SetExpr, SetOperator, SetQuantifier,
 };
@@ -99,7 +99,7 @@ impl Binder<'_> {
         let columns = output_columns(&query);
         let kind = FromKind::Subquery { query: Box::new(query), lateral: false };
         let range = self.add_range(FromEntry { kind, alias: "*SELECT*".into(), columns }, None);
-        self.level().query.from.push(crate::ir::FromItem::Range(range));
+        self.level().query.from.push(sql_catalog::ir::FromItem::Range(range));
         self.star_targets(None)
     }
 
@@ -342,7 +342,7 @@ impl Binder<'_> {
         }
         let entry = FromEntry { kind: FromKind::Values(rows), alias: "*VALUES*".into(), columns };
         let range = self.add_range(entry, None);
-        self.level().query.from.push(crate::ir::FromItem::Range(range));
+        self.level().query.from.push(sql_catalog::ir::FromItem::Range(range));
         self.star_targets(None)
     }
 

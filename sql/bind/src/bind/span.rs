@@ -1,8 +1,8 @@
 //! Where an expression begins and ends in its text. `Spanned::span` visits the whole tree, so asking it at each level of a chain of
 //! operators would take quadratic time.
 
-use crate::ir::Offset;
-use crate::syntax::lexer::{end_of, offset_of};
+use sql_catalog::ir::Offset;
+use sql_syntax::lexer::{end_of, offset_of};
 use sqlparser::ast::{Expr, Spanned};
 
 pub(super) fn start_of_expr(tree: &Expr) -> Offset {

@@ -3,11 +3,11 @@
 
 use super::Binder;
 use super::coerce::place;
-use crate::ir::{Expr, ExprKind, Offset, SessionValue};
-use crate::syntax::lexer::offset_of;
-use crate::syntax::rewrite::prefix_operator;
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError};
+use sql_catalog::ir::{Expr, ExprKind, Offset, SessionValue};
+use sql_syntax::lexer::offset_of;
+use sql_syntax::rewrite::prefix_operator;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError};
 use sqlparser::ast::{self, DateTimeField, IntervalFields, Spanned, TrimWhereField};
 
 /// The session value behind a keyword that takes no parentheses.
@@ -163,7 +163,7 @@ impl Binder<'_> {
         let (Some(l), Some(r)) = (fields(left), fields(right)) else {
             return Err(place(
                 SqlError::new(
-                    crate::SqlState::SYNTAX_ERROR,
+                    sql_types::SqlState::SYNTAX_ERROR,
                     "wrong number of parameters on left side of OVERLAPS expression",
                 ),
                 at,

@@ -6,15 +6,15 @@ use super::mention::{Mentions, TextKind};
 use super::select::output_columns;
 use super::written::{Definition, Written};
 use super::{BindContext, Binder};
-use crate::catalog::stored_text::FUNCTION_OID_PREFIX;
-use crate::catalog::{
+use sql_catalog::catalog::stored_text::FUNCTION_OID_PREFIX;
+use sql_catalog::catalog::{
     Bindings, Descriptor, FunctionDescriptor, RULE_RELATION, RulePart, StoredQuery, StoredRelation,
     TableDescriptor, UserCast, ViewDescriptor,
 };
-use crate::ir::{FromColumn, FromEntry, FromKind, Modify, ModifyKind, Offset, Query};
-use crate::syntax::{self, Body, Statement};
-use crate::types::TypeRef;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::ir::{FromColumn, FromEntry, FromKind, Modify, ModifyKind, Offset, Query};
+use sql_syntax::{Body, Statement};
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast;
 use std::cell::RefCell;
 use std::sync::Arc;
@@ -124,7 +124,7 @@ impl<'a> Binder<'a> {
     }
 
     pub(super) fn stored_definition(&mut self, stored: &StoredQuery) -> Result<Definition> {
-        let statements = syntax::parse(&stored.text)?;
+        let statements = sql_syntax::parse(&stored.text)?;
         let Some(Statement { body: Body::Bindable(tree), .. }) = statements.first() else {
             return Err(SqlError::internal("a stored text is no query"));
         };

@@ -7,16 +7,16 @@ use super::coerce::place;
 use super::dml::{check_width, only_values};
 use super::scope::Clause;
 use super::select::output_columns;
-use crate::catalog::{Column, TableDescriptor};
-use crate::ir::{
+use sql_catalog::catalog::{Column, TableDescriptor};
+use sql_catalog::ir::{
     ColumnRef, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, InsertSource, Offset, Query, Target,
 };
-use crate::registry::CastContext;
-use crate::syntax::lexer::offset_of;
-use crate::syntax::subscripts_of;
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_syntax::lexer::offset_of;
+use sql_syntax::subscripts_of;
+use sql_types::registry::CastContext;
 use sql_types::stack::too_deep;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, AccessExpr, ObjectName};
 
 /// Nodes of the expression that a column's earlier assignments have made. A part inside an element reads that expression again,
@@ -193,7 +193,7 @@ impl Binder<'_> {
         let mut fields: Vec<Expr> = match old.kind {
             ExprKind::Row(fields) => fields,
             _ => {
-                let field = |(number, field): (i16, &crate::types::RowField)| {
+                let field = |(number, field): (i16, &sql_types::types::RowField)| {
                     Expr::new(ExprKind::Field { arg: Box::new(old.clone()), field: number }, field.base)
                 };
                 (1..).zip(&shape.fields).map(field).collect()

@@ -7,13 +7,13 @@ use super::group::split::over_subquery;
 use super::row::{row_compare_op, row_fields};
 use super::select::output_columns;
 use super::stored::Naming;
-use crate::ir::{
+use sql_catalog::ir::{
     ColumnRef, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, Offset, Query, Rewrite,
     RowCompareOp, Subquery, SubqueryId, SubqueryKind, Target, rewrite,
 };
-use crate::syntax::lexer::{end_of, offset_of};
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_syntax::lexer::{end_of, offset_of};
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, Spanned};
 
 impl Binder<'_> {
@@ -186,7 +186,7 @@ impl Binder<'_> {
         self.finish_unknown_targets(&mut inner);
         let columns = output_columns(&inner);
         let range = FromIndex(0);
-        let field = |c: &crate::ir::FromColumn| {
+        let field = |c: &sql_catalog::ir::FromColumn| {
             Expr::new(ExprKind::Column(ColumnRef { levels_up: 0, range, column: c.number }), c.ty)
         };
         let record = TypeRef::of(Oid::RECORD);

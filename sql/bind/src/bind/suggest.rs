@@ -1,9 +1,10 @@
 //! Errors for undefined names, with PostgreSQL's hints.
 
+use sql_catalog::ir::Offset;
+use sql_types::{SqlError, SqlState};
+
 use super::Binder;
 use super::coerce::place;
-use crate::ir::Offset;
-use crate::{SqlError, SqlState};
 
 /// Maximum edit distance of a suggestion.
 const MAX_DISTANCE: usize = 3;

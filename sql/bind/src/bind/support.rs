@@ -1,15 +1,16 @@
 //! Support functions of user-defined aggregates and range types. They are resolved when the object is created, and bound to the
 //! argument types of each call.
 
+use sql_catalog::catalog::{AggregateMode, FunctionDescriptor};
+use sql_catalog::ir::{Expr, ExprKind};
+use sql_types::registry::{ProcKind, Registry, Volatility};
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::coerce::is_polymorphic;
 use super::resolve::{Candidate, Found, Routine};
 use super::user_call::runs_statements;
 use super::{BindContext, Binder};
-use crate::catalog::{AggregateMode, FunctionDescriptor};
-use crate::ir::{Expr, ExprKind};
-use crate::registry::{ProcKind, Registry, Volatility};
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
 
 #[derive(Clone, Copy, Debug)]
 pub struct SupportFunction {

@@ -5,12 +5,12 @@ use super::coerce::place;
 use super::collation::output_type;
 use super::from::numbered;
 use super::scope::Clause;
-use crate::ir::{CastKind, Expr, ExprKind, FromEntry, FromItem, FromKind, TableFunction};
-use crate::registry::Registry;
-use crate::syntax::lexer::offset_of;
-use crate::syntax::rewrite::{FUNCTION, ROWS_FROM, mark_of};
-use crate::types::TypeRef;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::ir::{CastKind, Expr, ExprKind, FromEntry, FromItem, FromKind, TableFunction};
+use sql_syntax::lexer::offset_of;
+use sql_syntax::rewrite::{FUNCTION, ROWS_FROM, mark_of};
+use sql_types::registry::Registry;
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, ObjectName, TableAlias};
 
 impl Binder<'_> {

@@ -4,12 +4,13 @@
 //! bound too. This condition reads no row, and the executors check it before the scan. A comparison with a constant page is the same
 //! for all rows, so it does not need their `ctid`, which costs a lookup each.
 
+use sql_catalog::ir::{CTID, CastKind, ColumnRef, Expr, ExprKind, Rewrite, TABLE_OID, rewrite};
+use sql_types::registry::Registry;
+use sql_types::types::{TypeRef, tid};
+use sql_types::{Oid, Result};
+
 use super::Binder;
 use super::implied::conjuncts_of;
-use crate::ir::{CTID, CastKind, ColumnRef, Expr, ExprKind, Rewrite, TABLE_OID, rewrite};
-use crate::registry::Registry;
-use crate::types::{TypeRef, tid};
-use crate::{Oid, Result};
 
 impl Binder<'_> {
     /// Adds the conditions that the lower bounds of `ctid` in a WHERE clause imply.

@@ -12,16 +12,16 @@ use super::coerce::place;
 use super::row_key::record_of;
 use super::scope::Clause;
 use super::select::output_columns;
-use crate::catalog::CatalogSnapshot;
-use crate::ir::{
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::ir::{
     ColumnRef, CycleClause, Distinct, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, Offset,
     Query, SearchClause, Target, Traversal,
 };
-use crate::registry::Registry;
-use crate::syntax::lexer::offset_of;
-use crate::syntax::traversal::{Cycle, Search, SearchOrder, WithItem};
-use crate::types::{Datum, TypeRef, record};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_syntax::lexer::offset_of;
+use sql_syntax::traversal::{Cycle, Search, SearchOrder, WithItem};
+use sql_types::registry::Registry;
+use sql_types::types::{Datum, TypeRef, record};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::Ident;
 
 type Columns = [(String, TypeRef)];

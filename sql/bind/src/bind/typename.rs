@@ -4,12 +4,12 @@ use super::Binder;
 use super::call::is_system;
 use super::coerce::vector_element;
 use super::names::Names;
-use crate::catalog::TypeDefinition;
-use crate::registry::Registry;
-use crate::syntax::lexer::offset_of;
-use crate::syntax::rewrite::OF_COLUMN;
-use crate::types::{TypeRef, typmod_in};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::catalog::TypeDefinition;
+use sql_syntax::lexer::offset_of;
+use sql_syntax::rewrite::OF_COLUMN;
+use sql_types::registry::Registry;
+use sql_types::types::{TypeRef, typmod_in};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{
     ArrayElemTypeDef, CharacterLength, DataType, ExactNumberInfo, IntervalFields, ObjectName, TimezoneInfo,
     TypeModifier,
@@ -127,7 +127,7 @@ impl Binder<'_> {
             return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
         }
         let found = self.relation(&table)?;
-        let shape = self.catalog.row_shape(crate::oid::derived::row_type(found.oid()));
+        let shape = self.catalog.row_shape(sql_types::oid::derived::row_type(found.oid()));
         let field =
             shape.and_then(|shape| Some(shape.fields[shape.names.iter().position(|known| *known == name)?]));
         field.map(|field| field.ty).ok_or_else(|| {

@@ -1,11 +1,11 @@
 //! Which views are automatically updatable: those that are no more than some rows of one table or view, with its columns
 //! and what is computed from them.
 
-use crate::catalog::Descriptor;
-use crate::ir::{
+use sql_catalog::catalog::Descriptor;
+use sql_catalog::ir::{
     ColumnRef, Distinct, Expr, ExprKind, FromIndex, FromItem, FromKind, Query, SubqueryId, rewrite,
 };
-use crate::{Result, SqlError, SqlState};
+use sql_types::{Result, SqlError, SqlState};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

@@ -1,5 +1,14 @@
 //! Calls of user-defined functions: their arguments, defaults included, and the expression that represents the call.
 
+use sql_catalog::catalog::stored_text::stored_functions;
+use sql_catalog::catalog::{CatalogSnapshot, FunctionArg, FunctionDescriptor};
+use sql_catalog::ir::{CastKind, Expr, ExprKind, Offset, rewrite};
+use sql_catalog::privilege::object::require_schema;
+use sql_syntax::words::Privileges;
+use sql_types::registry::CastContext;
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::body::{needs_session, runs_without_session};
 use super::coerce::{is_polymorphic, place};
 use super::resolve::Candidate;
@@ -7,14 +16,6 @@ use super::scope::Clause;
 use super::stored::Naming;
 use super::walk::has_subquery;
 use super::{Binder, ParamTypes, neutrally};
-use crate::catalog::stored_text::stored_functions;
-use crate::catalog::{CatalogSnapshot, FunctionArg, FunctionDescriptor};
-use crate::ir::{CastKind, Expr, ExprKind, Offset, rewrite};
-use crate::privilege::object::require_schema;
-use crate::registry::CastContext;
-use crate::types::TypeRef;
-use crate::words::Privileges;
-use crate::{Oid, Result, SqlError, SqlState, syntax};
 
 impl<'a> Binder<'a> {
     /// The functions of a name that take so many arguments, the first schema's first.
@@ -265,7 +266,7 @@ impl<'a> Binder<'a> {
         let text = arg.default.as_deref().ok_or_else(|| SqlError::internal("an argument without a value"))?;
         let (catalog, search_path, session) = (self.catalog, self.search_path, self.session);
         let (bodies, budget) = (self.bodies.for_default()?, self.budget.for_text(text));
-        syntax::with_expression(text, |tree| {
+        sql_syntax::with_expression(text, |tree| {
             let mut params = ParamTypes::default();
             let mut binder = Binder::new(catalog, search_path, session, &mut params, text);
             binder.names = Naming::StoredExpr(&[]);

@@ -2,10 +2,10 @@
 
 use super::Binder;
 use super::resolve::{Candidate, fit_arguments};
-use crate::Oid;
-use crate::catalog::{CATALOG_18_KEY, SQL_18_KEY, VirtualColumn, VirtualTable};
-use crate::ir::FromColumn;
-use crate::registry::{ProcRow, Registry};
+use sql_catalog::catalog::{CATALOG_18_KEY, SQL_18_KEY, VirtualColumn, VirtualTable};
+use sql_catalog::ir::FromColumn;
+use sql_types::Oid;
+use sql_types::registry::{ProcRow, Registry};
 use sql_types::version::PostgresVersion;
 
 impl Binder<'_> {

@@ -8,15 +8,15 @@ use super::security::{both, guarded, restrict_target, with_privileges_of};
 use super::updatable::{Command, Layer, TARGET, substitute, target_column};
 use super::written::Change;
 use super::{BindContext, Binder, ParamTypes};
-use crate::catalog::{CheckOption, Column, Descriptor, TableDescriptor, ViewDescriptor};
-use crate::ir::{
+use sql_catalog::catalog::{CheckOption, Column, Descriptor, TableDescriptor, ViewDescriptor};
+use sql_catalog::ir::{
     CheckedRow, ConflictAction, Expr, ExprKind, FromIndex, FromKind, GivenSlot, InsertSource, MergeAction,
     Modify, ModifyKind, OnConflict, RowCheck, TABLE_OID, Target, TargetUse, rewrite,
 };
-use crate::privilege::need::target_use;
-use crate::types::{Datum, TypeRef};
-use crate::words::{Privileges, TriggerEvent};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::privilege::need::target_use;
+use sql_syntax::words::{Privileges, TriggerEvent};
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

@@ -3,15 +3,16 @@
 //! That happens between the check of privileges, which concerns the column itself, and planning. A query over a parent has only
 //! the parent's range, so it shows the parent's expression for the rows of all children.
 
-use super::security::all_of;
-use super::{bind_stored_expr, conjuncts_of};
-use crate::Result;
-use crate::catalog::{CatalogSnapshot, Column, Descriptor, TableDescriptor};
-use crate::ir::expand::{expand_own_row, may_be_absent, unless_absent};
-use crate::ir::{
+use sql_catalog::catalog::{CatalogSnapshot, Column, Descriptor, TableDescriptor};
+use sql_catalog::ir::expand::{expand_own_row, may_be_absent, unless_absent};
+use sql_catalog::ir::{
     Bound, CastKind, ColumnRef, ConflictAction, CteBody, Expr, ExprKind, FromEntry, FromIndex, FromItem,
     InsertSource, MergeAction, Modify, ModifyKind, Query, rewrite,
 };
+use sql_types::Result;
+
+use super::security::all_of;
+use super::{bind_stored_expr, conjuncts_of};
 
 pub fn expand(bound: &mut Bound, catalog: &CatalogSnapshot) -> Result<()> {
     match bound {

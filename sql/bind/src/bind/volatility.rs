@@ -1,10 +1,11 @@
 //! Whether an expression always has the same value for the same row, in every session.
 
+use sql_catalog::ir::{CastKind, Expr, ExprKind};
+use sql_types::Oid;
+use sql_types::registry::{Registry, Volatility};
+use sql_types::types::TypeRef;
+
 use super::literal::time_literal;
-use crate::Oid;
-use crate::ir::{CastKind, Expr, ExprKind};
-use crate::registry::{Registry, Volatility};
-use crate::types::TypeRef;
 
 /// `||` of a text and a value of another type.
 const TEXT_AND_ANY: Oid = Oid(2003);

@@ -1,10 +1,12 @@
 //! Walking bound expressions: children, and equality apart from positions.
 
 use super::coerce::without_base_cast;
-use crate::Oid;
-use crate::ir::{CastKind, ColumnRef, Expr, ExprKind, Frame, FrameBound, FromIndex, Subscript, rewrite};
-use crate::types::Datum;
 use smallvec::SmallVec;
+use sql_catalog::ir::{
+    CastKind, ColumnRef, Expr, ExprKind, Frame, FrameBound, FromIndex, Subscript, rewrite,
+};
+use sql_types::Oid;
+use sql_types::types::Datum;
 use std::mem::discriminant;
 use std::sync::Arc;
 

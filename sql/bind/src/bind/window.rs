@@ -6,14 +6,14 @@ use super::membership::join;
 use super::resolve::Candidate;
 use super::scope::Clause;
 use super::walk::{find, own_column, same_frame};
-use crate::ir::{
+use sql_catalog::ir::{
     Expr, ExprKind, Frame, FrameBound, FrameExclude, FrameMode, FrameRange, Offset, WindowCall, WindowSpec,
 };
-use crate::registry::{CastContext, ProcRow};
-use crate::syntax::lexer::offset_of;
-use crate::syntax::rewrite::exclusion_of;
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_syntax::lexer::offset_of;
+use sql_syntax::rewrite::exclusion_of;
+use sql_types::registry::{CastContext, ProcRow};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, Function, WindowFrameBound, WindowFrameUnits, WindowType};
 
 impl Binder<'_> {

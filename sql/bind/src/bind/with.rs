@@ -6,12 +6,12 @@ use super::from::numbered;
 use super::scope::{Clause, CteMeaning, CteName};
 use super::select::{output_columns, target_columns};
 use super::traversal::{added_columns, reject_not_recursive};
-use crate::ir::{Cte, CteBody, FromColumn, FromKind, Offset, Query, SetOpKind, Traversal};
-use crate::registry::CastContext;
-use crate::syntax::lexer::offset_of;
-use crate::syntax::traversal::{WithItem, with_items};
-use crate::types::TypeRef;
-use crate::{Result, SqlError, SqlState};
+use sql_catalog::ir::{Cte, CteBody, FromColumn, FromKind, Offset, Query, SetOpKind, Traversal};
+use sql_syntax::lexer::offset_of;
+use sql_syntax::traversal::{WithItem, with_items};
+use sql_types::registry::CastContext;
+use sql_types::types::TypeRef;
+use sql_types::{Result, SqlError, SqlState};
 use sqlparser::ast::{self, CteAsMaterialized, LimitClause, SetExpr, SetOperator, SetQuantifier};
 
 /// The parts of a UNION that may read itself.

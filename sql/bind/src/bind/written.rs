@@ -5,11 +5,11 @@ use super::Binder;
 use super::conflict::Inference;
 use super::subfield::AssignedParts;
 use super::updatable::TARGET;
-use crate::Result;
-use crate::catalog::Descriptor;
-use crate::ir::{
+use sql_catalog::catalog::Descriptor;
+use sql_catalog::ir::{
     ConflictAction, Expr, FromEntry, InsertSource, Modify, ModifyKind, OnConflict, Query, Target,
 };
+use sql_types::Result;
 use sqlparser::ast::{SetExpr, Statement};
 use std::sync::Arc;
 

@@ -4,13 +4,13 @@ mod table;
 
 use super::Binder;
 use super::coerce::place;
-use crate::ir::{Expr, ExprKind, Offset};
-use crate::registry::{CastContext, Registry};
-use crate::syntax::lexer::offset_of;
-use crate::syntax::rewrite::mark_of;
-use crate::types::Datum;
-use crate::types::xml::xml_name;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::ir::{Expr, ExprKind, Offset};
+use sql_syntax::lexer::offset_of;
+use sql_syntax::rewrite::mark_of;
+use sql_types::registry::{CastContext, Registry};
+use sql_types::types::Datum;
+use sql_types::types::xml::xml_name;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, Function, FunctionArg, FunctionArgExpr, FunctionArguments, Spanned};
 
 /// What a call of one of these has in its parentheses.

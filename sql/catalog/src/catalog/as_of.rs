@@ -3,8 +3,8 @@
 
 use super::older::OlderSnapshot;
 use super::{CatalogSnapshot, Column, Descriptor, FunctionDescriptor};
-use crate::Oid;
 use rustc_hash::FxHashMap;
+use sql_types::Oid;
 use std::sync::Arc;
 
 impl CatalogSnapshot {

@@ -28,9 +28,9 @@
 //! stored. Views keep the same lists in `StoredQuery`.
 
 use super::{CatalogSnapshot, StoredRowType};
-use crate::Oid;
-use crate::oid::derived;
 use serde::{Deserialize, Serialize};
+use sql_types::Oid;
+use sql_types::oid::derived;
 
 pub const CALL_KEY: &str = "CALL ";
 pub const EXTENSION_KEY: &str = "EXTENSION ";

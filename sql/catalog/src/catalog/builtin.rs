@@ -8,13 +8,13 @@ pub mod value;
 
 pub use definition::Row;
 
-use crate::Oid;
 use crate::catalog::CatalogSnapshot;
-use crate::registry::extension;
-use crate::types::Datum;
 use definition::{File, VirtualTable, virtual_table};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
+use sql_types::Oid;
+use sql_types::registry::extension;
+use sql_types::types::Datum;
 use sql_types::version::PostgresVersion;
 use std::sync::{Arc, OnceLock};
 
@@ -99,12 +99,12 @@ pub fn rows_of(name: &'static str, position: usize, oid: Oid) -> Vec<Row> {
 }
 
 fn read(table: &VirtualTable) -> Rows {
-    if crate::registry::table::catalog(table.name).is_none() {
+    if sql_types::registry::table::catalog(table.name).is_none() {
         return Rows::default();
     }
     let file = File::open(table.name);
     let positions: Vec<_> = table.columns.iter().map(|c| (file.column(c.name), c.ty.oid)).collect();
-    let field = |row: &crate::registry::table::Row, (at, ty): &(Option<usize>, Oid)| {
+    let field = |row: &sql_types::registry::table::Row, (at, ty): &(Option<usize>, Oid)| {
         let text = at.and_then(|at| row.get(at));
         text.map_or(Datum::Null, |text| value::builtin(*ty, &text))
     };

@@ -1,12 +1,13 @@
 //! Built-in objects as a database has them: with the privileges and comments that it has given them.
 
+use sql_syntax::words::Privileges;
+use sql_types::Oid;
+use sql_types::registry::Registry;
+use sql_types::registry::extension::PLPGSQL;
+use sql_types::types::Datum;
+
 use super::builtin::{self, acl::initial_acl, definition::virtual_table_by_oid};
 use super::{AclItem, BuiltinClass, BuiltinDescriptor, CatalogSnapshot, Descriptor};
-use crate::Oid;
-use crate::registry::Registry;
-use crate::registry::extension::PLPGSQL;
-use crate::types::Datum;
-use crate::words::Privileges;
 
 pub const PLPGSQL_EXTENSION: Oid = Oid(13_559);
 pub const PLPGSQL_LANGUAGE: Oid = Oid(13_563);

@@ -2,10 +2,10 @@
 
 use super::keys::element_of;
 use super::{CatalogSnapshot, CollationDescriptor, DatabaseLocale, Descriptor, TypeDefinition};
-use crate::registry::Registry;
-use crate::types::TypeRef;
-use crate::types::locale::{Collation, Ctype, Locale};
-use crate::{Oid, Result, SqlError};
+use sql_types::registry::Registry;
+use sql_types::types::TypeRef;
+use sql_types::types::locale::{Collation, Ctype, Locale};
+use sql_types::{Oid, Result, SqlError};
 use std::sync::LazyLock;
 
 impl CatalogSnapshot {

@@ -64,8 +64,8 @@ pub use trigger::*;
 pub use types::*;
 pub use view::*;
 
-use crate::Oid;
 use serde::{Deserialize, Serialize};
+use sql_types::Oid;
 use std::borrow::Cow;
 
 /// One object of the catalog.

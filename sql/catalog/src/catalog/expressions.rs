@@ -1,7 +1,8 @@
 //! Where descriptors have stored expressions and queries.
 
+use sql_types::Oid;
+
 use super::{Column, Descriptor, StoredQuery, TableDescriptor, TypeDefinition, TypeDescriptor};
-use crate::Oid;
 
 /// The part of an object that an expression belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -9,10 +9,10 @@ use super::keys::has_nested_key;
 use super::placement::{REPLICAS, option, policy};
 use super::sagas::{SAGA_SCHEMA, is_upgraded};
 use super::{AccessMethod, Bindings, CatalogSnapshot, Column, Descriptor, TableDescriptor, Trigger};
-use crate::Oid;
-use crate::registry::RangeRow;
-use crate::types::TypeRef;
-use crate::words::{Fires, TableMethod, TriggerEvent};
+use sql_syntax::words::{Fires, TableMethod, TriggerEvent};
+use sql_types::Oid;
+use sql_types::registry::RangeRow;
+use sql_types::types::TypeRef;
 use std::sync::Arc;
 
 /// A part of a record that a reader must not ignore.
@@ -287,7 +287,7 @@ pub const FEATURES: &[Feature] = &[
         // Such a definition could not be parsed, or would call a user-defined function of the same name.
         name: "sql-json",
         is_in: |object, _| {
-            let is_used = crate::syntax::json::is_used;
+            let is_used = sql_syntax::json::is_used;
             object.any_expression(|text| is_used(text, &[]))
                 || object.stored_queries().iter().any(|query| is_used(&query.text, &query.functions))
         },
@@ -295,7 +295,7 @@ pub const FEATURES: &[Feature] = &[
     Feature {
         // Such an expression could not be parsed, or ONLY would be taken for a table.
         name: "verbatim-expressions",
-        is_in: |object, _| object.any_expression(crate::syntax::verbatim::is_needed),
+        is_in: |object, _| object.any_expression(sql_syntax::verbatim::is_needed),
     },
     Feature {
         // Rows would be stored in any region, with any number of replicas.
@@ -525,7 +525,7 @@ mod tests {
             fields::<ExtendedStatistics>(),
             fields::<Trigger>(),
             fields::<TriggerConstraint>(),
-            fields::<crate::types::EnumValue>(),
+            fields::<sql_types::types::EnumValue>(),
             fields::<Domain>(),
             fields::<MaterializedView>(),
             fields::<crate::catalog::UnquotedBody>(),

@@ -2,8 +2,8 @@
 
 use super::store::apply;
 use super::{CatalogSnapshot, Change, Descriptor};
-use crate::Oid;
 use parking_lot::Mutex;
+use sql_types::Oid;
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use storage::Ts;

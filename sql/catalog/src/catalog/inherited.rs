@@ -1,7 +1,8 @@
 //! Inherited columns and checks. Descriptors only say whether a column or check is also the table's own.
 
+use sql_types::Oid;
+
 use super::{CatalogSnapshot, TableDescriptor};
-use crate::Oid;
 
 impl CatalogSnapshot {
     /// The parents that give a table a column of that name.

@@ -1,12 +1,12 @@
 //! Which types can be part of a key, and the keys under which a table is stored.
 
 use super::IndexDescriptor;
-use crate::Oid;
 use crate::catalog::{CatalogSnapshot, TableDescriptor};
-use crate::registry::Registry;
-use crate::types::family::{is_binary, is_shape};
-use crate::types::scalar::is_oid_like;
-use crate::types::{self, TypeRef};
+use sql_types::Oid;
+use sql_types::registry::Registry;
+use sql_types::types::family::{is_binary, is_shape};
+use sql_types::types::scalar::is_oid_like;
+use sql_types::types::{self, TypeRef};
 use storage::engine::Span;
 use storage::key::{KeyKind, prefix_span, table_prefix};
 

@@ -4,9 +4,9 @@ use super::{
     AclItem, Bindings, CATALOG_18_KEY, CatalogSnapshot, CollationProvider, DdlEvent, Descriptor,
     RoleDescriptor, SQL_18_KEY, TableDescriptor, TypeDefinition,
 };
-use crate::Oid;
-use crate::syntax::newer::is_used;
-use crate::words::{ObjectKind, Privileges};
+use sql_syntax::newer::is_used;
+use sql_syntax::words::{ObjectKind, Privileges};
+use sql_types::Oid;
 use sql_types::version::PostgresVersion;
 use std::sync::LazyLock;
 

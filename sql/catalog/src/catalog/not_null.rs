@@ -1,8 +1,9 @@
 //! NOT NULL as a constraint. A column stores only a name that was given; any other is derived, so that tables of every age have one.
 
+use sql_types::Oid;
+use sql_types::oid::derived;
+
 use super::{CatalogSnapshot, Column, TableDescriptor, made_up_names};
-use crate::Oid;
-use crate::oid::derived;
 
 pub struct NotNull<'t> {
     pub oid: Oid,

@@ -13,8 +13,8 @@
 use super::as_of::with_latest_rights;
 use super::overlay::next_version;
 use super::{CatalogSnapshot, Descriptor, IndexDescriptor, TableDescriptor};
-use crate::Oid;
-use crate::types::TypeRef;
+use sql_types::Oid;
+use sql_types::types::TypeRef;
 use std::sync::Arc;
 use storage::Ts;
 

@@ -1,9 +1,10 @@
 //! Lookups of user-defined operator families and classes.
 
+use sql_syntax::words::{FamilyKind, MemberKind};
+use sql_types::Oid;
+use sql_types::registry::Registry;
+
 use super::{AccessMethod, CatalogSnapshot, Descriptor, FamilyMember, OperatorFamilyDescriptor};
-use crate::Oid;
-use crate::registry::Registry;
-use crate::words::{FamilyKind, MemberKind};
 
 /// The support number of the 64-bit hash function with a seed.
 const EXTENDED_HASH: i16 = 2;

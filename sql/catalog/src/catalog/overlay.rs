@@ -1,7 +1,7 @@
 //! The catalog as a transaction sees it: a committed snapshot plus the transaction's own DDL.
 
 use super::{CatalogSnapshot, Descriptor};
-use crate::Oid;
+use sql_types::Oid;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 

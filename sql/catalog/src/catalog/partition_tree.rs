@@ -4,9 +4,9 @@
 //! names. A partitioned table has storage too, which stays empty.
 
 use super::{CatalogSnapshot, TableDescriptor};
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError};
 use rustc_hash::FxHashSet;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError};
 
 impl TableDescriptor {
     /// The table that it is a partition of, or those that it inherits from.

@@ -6,7 +6,7 @@
 
 use super::keys::index_prefixes;
 use super::{CatalogSnapshot, Descriptor, Persistence, TableDescriptor, storage_of};
-use crate::Oid;
+use sql_types::Oid;
 use storage::key::prefix_span;
 use txn::SpanSet;
 use txn::placement::{MAX_VOTERS, Policy, Replicas, Survive};

@@ -1,12 +1,13 @@
 //! Which publications have a table, and what identifies its rows to a replica.
 
+use sql_syntax::words::ReplicaIdentity;
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::sagas::SAGA_SCHEMA;
 use super::{
     Capture, CatalogSnapshot, Descriptor, IndexDescriptor, Persistence, PublicationDescriptor,
     PublicationMember, TableDescriptor,
 };
-use crate::words::ReplicaIdentity;
-use crate::{Oid, Result, SqlError, SqlState};
 
 /// How one publication sends the changes of a table.
 #[derive(Clone, Copy, Debug)]

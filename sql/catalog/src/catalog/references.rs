@@ -6,9 +6,9 @@
 
 use super::naming::made_up_names;
 use super::{CatalogSnapshot, ForeignKey, IndexDescriptor, PartitionBound, TableDescriptor};
-use crate::Oid;
-use crate::oid::derived;
 use rustc_hash::FxHashSet;
+use sql_types::Oid;
+use sql_types::oid::derived;
 use std::sync::Arc;
 
 /// A foreign key with the table that has it.

@@ -3,9 +3,9 @@
 
 use super::stored_text::{may_have_row_literal, stored_sequences};
 use super::{Bindings, CatalogSnapshot, Column, Descriptor, SequenceDescriptor, TypeDefinition};
-use crate::Oid;
-use crate::oid::derived;
-use crate::registry::RangeRow;
+use sql_types::Oid;
+use sql_types::oid::derived;
+use sql_types::registry::RangeRow;
 use std::collections::BTreeSet;
 
 impl Descriptor {

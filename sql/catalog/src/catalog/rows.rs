@@ -2,11 +2,11 @@
 //! descriptor of its own; their OIDs are computed from the relation's.
 
 use super::{CatalogSnapshot, Column, CompositeDescriptor, Descriptor};
-use crate::Oid;
 use crate::catalog::TableDescriptor;
-use crate::oid::derived;
-use crate::types::{EnumLabels, RowField, RowShape, TypeLookup, TypeRef};
 use smol_str::SmolStr;
+use sql_types::Oid;
+use sql_types::oid::derived;
+use sql_types::types::{EnumLabels, RowField, RowShape, TypeLookup, TypeRef};
 use std::sync::Arc;
 
 impl CatalogSnapshot {

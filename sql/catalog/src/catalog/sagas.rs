@@ -1,7 +1,7 @@
 //! Where a database keeps its sagas.
 
 use crate::catalog::{CatalogSnapshot, Descriptor, SagaDescriptor};
-use crate::{Oid, SqlError, SqlState};
+use sql_types::{Oid, SqlError, SqlState};
 use std::sync::Arc;
 
 /// Only the server creates schemas with this prefix.

@@ -1,7 +1,8 @@
 //! Sequences by their OIDs, and their bounds.
 
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use crate::catalog::{CatalogSnapshot, SequenceDescriptor};
-use crate::{Oid, Result, SqlError, SqlState};
 
 /// The sequence that a regclass names; 42809 for another relation.
 pub fn sequence_of(catalog: &CatalogSnapshot, oid: Oid) -> Result<&SequenceDescriptor> {
@@ -77,7 +78,7 @@ pub fn bounds(sequence: &mut SequenceDescriptor, given: &Given, purpose: Purpose
     }
     for (bound, word) in [(sequence.max, "MAXVALUE"), (sequence.min, "MINVALUE")] {
         if !(low..=high).contains(&bound) {
-            let name = crate::types::format_type(sequence.ty, -1);
+            let name = sql_types::types::format_type(sequence.ty, -1);
             return Err(invalid(format!("{word} ({bound}) is out of range for sequence data type {name}")));
         }
     }

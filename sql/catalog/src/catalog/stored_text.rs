@@ -1,7 +1,7 @@
 //! What the text of a stored expression shows without parsing. It names user-defined functions, and the sequence of a serial
 //! column, by OID, so that renaming one changes nothing.
 
-use crate::Oid;
+use sql_types::Oid;
 
 /// The prefix of a user-defined function's name in a stored definition; the OID follows. Renames and search paths do not affect
 /// such a name.

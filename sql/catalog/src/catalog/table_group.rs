@@ -23,8 +23,8 @@ pub use row_ids::ROW_COUNTER_BITS;
 use super::keys::{OUT_OF_LINE_INDEX, entries_prefix, key_kind_of};
 use super::sagas::SAGA_SCHEMA;
 use super::{CatalogSnapshot, Descriptor, IndexDescriptor, TableDescriptor};
-use crate::Oid;
-use crate::types::TypeRef;
+use sql_types::Oid;
+use sql_types::types::TypeRef;
 use std::collections::BTreeSet;
 use storage::key::{
     ColumnOrder, Nulls, SortOrder, UNLOGGED_SIDS, prefix_span, split_table_prefix, table_prefix,

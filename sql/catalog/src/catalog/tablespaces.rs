@@ -1,7 +1,8 @@
 //! Tablespaces by name and OID, and the one that a table is in.
 
+use sql_types::{Oid, SqlError, SqlState};
+
 use super::{CatalogSnapshot, Descriptor, TableDescriptor, TablespaceDescriptor};
-use crate::{Oid, SqlError, SqlState};
 
 impl CatalogSnapshot {
     /// `None` also for a built-in one.

@@ -1,10 +1,11 @@
 //! Lookup of built-in and user-defined text search objects.
 
+use sql_types::Oid;
+use sql_types::registry::extension;
+use sql_types::types::Datum;
+
 use super::builtin;
 use super::{CatalogSnapshot, Descriptor, TextSearchConfiguration, TextSearchDictionary};
-use crate::Oid;
-use crate::registry::extension;
-use crate::types::Datum;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum TextSearchKind {

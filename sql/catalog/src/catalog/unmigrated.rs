@@ -1,8 +1,9 @@
 //! Partitioned tables as version 0.1 stores them: all rows lie in the table's own storage, and its partitions are names for
 //! parts of them. Such a table cannot be used or altered until `ddl::migrate` has converted it.
 
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::{CatalogSnapshot, TableDescriptor};
-use crate::{Oid, Result, SqlError, SqlState};
 
 impl CatalogSnapshot {
     /// Whether the table holds the rows of its partitions. These are migrated together: checking the first is enough.

@@ -4,8 +4,8 @@ use super::{
     CatalogSnapshot, Descriptor, HashedMap, OrderedMap, OrderedSet, TextSearchKind, TypeDefinition,
     TypeDescriptor,
 };
-use crate::Oid;
-use crate::registry::extension::{self, Known};
+use sql_types::Oid;
+use sql_types::registry::extension::{self, Known};
 use std::hash::Hash;
 use std::sync::Arc;
 

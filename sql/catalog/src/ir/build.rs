@@ -1,10 +1,11 @@
 //! Constructors for the nodes and queries that planning derives.
 
+use sql_types::Oid;
+use sql_types::types::{Datum, TypeRef};
+
 use super::{
     ColumnRef, Cte, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind, Query, Target,
 };
-use crate::Oid;
-use crate::types::{Datum, TypeRef};
 
 const RECORD_EQ: Oid = Oid(2981);
 

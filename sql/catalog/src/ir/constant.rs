@@ -1,8 +1,8 @@
 //! A constant in a serialized expression: its bytes as `types::opaque` has them.
 
-use crate::types::{Datum, opaque};
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serializer};
+use sql_types::types::{Datum, opaque};
 
 pub(super) fn serialize<S: Serializer>(value: &Datum, serializer: S) -> Result<S::Ok, S::Error> {
     let mut bytes = vec![];

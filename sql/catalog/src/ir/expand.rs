@@ -6,9 +6,9 @@ use crate::ir::{
     ColumnRef, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind, JoinKind, Query,
     TABLE_OID, Target,
 };
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError};
 use rustc_hash::FxHashMap;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError};
 
 /// Ranges from here on are columns that planning made.
 pub const FIRST_MADE: u32 = 1 << 30;

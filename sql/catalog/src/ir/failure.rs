@@ -1,8 +1,9 @@
 //! Which expressions can raise an error for some rows and not for others.
 
+use sql_types::Oid;
+use sql_types::registry::Registry;
+
 use super::{CastKind, Expr, ExprKind};
-use crate::Oid;
-use crate::registry::Registry;
 
 /// These operators accept any operands, given a valid pattern.
 const TOTAL_OPERATORS: [&str; 25] = [

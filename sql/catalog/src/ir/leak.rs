@@ -1,7 +1,8 @@
 //! Predicates that may be evaluated on rows that their author must not see.
 
+use sql_types::registry::Registry;
+
 use super::{CastKind, Expr, ExprKind};
-use crate::registry::Registry;
 
 impl Expr {
     /// Whether this node, apart from those below it, reveals nothing about its operands but its result: it has no effect, and

@@ -4,10 +4,11 @@
 //! executor have them too, and constrain DataFusion's optimizer by the same check. See
 //! `docs/internals/decisions/015-one-check-for-rewrites.md`.
 
+use sql_types::Oid;
+use sql_types::registry::{ProcRow, Registry, Volatility};
+
 use super::{CastKind, CteBody, Distinct, Expr, ExprKind, Query};
-use crate::Oid;
 use crate::catalog::CatalogSnapshot;
-use crate::registry::{ProcRow, Registry, Volatility};
 
 // Prefixes of the volatile built-in functions that change nothing. All others count as having side effects.
 const CLOCKS: [&str; 2] = ["clock_timestamp", "timeofday"];

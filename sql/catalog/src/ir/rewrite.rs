@@ -8,9 +8,9 @@ use crate::ir::{
     CteBody, Distinct, Expr, ExprKind, FrameBound, FrameRange, FromItem, FromKind, Query, SubqueryId,
     SubqueryKind, Subscript,
 };
-use crate::types::Datum;
-use crate::{Result, SqlError};
 use rustc_hash::FxHashMap;
+use sql_types::types::Datum;
+use sql_types::{Result, SqlError};
 
 /// Called for every expression, operands first, with the number of queries between it and the start.
 pub type Change<'f> = &'f mut dyn FnMut(&mut Expr, u16) -> Result<()>;

@@ -1,10 +1,11 @@
 //! Walks over the typed tree: an expression's operands, a query's expressions and queries.
 
+use sql_types::Result;
+
 use super::{
     Bound, ConflictAction, CteBody, Distinct, Expr, ExprKind, FrameBound, FrameRange, FromItem, FromKind,
     InsertSource, MergeAction, Modify, ModifyKind, Query, SubqueryKind, Subscript,
 };
-use crate::Result;
 
 impl Expr {
     /// Calls `visit` on this expression and every expression below it, outside subqueries.

@@ -3,10 +3,11 @@
 //! An item belongs to one grantee and one grantor. The owner may always grant, whatever the list says; revoking a grant option
 //! cascades to dependent grants, or fails.
 
+use sql_syntax::words::{ObjectKind, Privileges};
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::object::{EffectivePrivileges, Object};
 use crate::catalog::{AclItem, CatalogSnapshot};
-use crate::words::{ObjectKind, Privileges};
-use crate::{Oid, Result, SqlError, SqlState};
 
 /// What a GRANT or REVOKE does to the items of one grantor.
 #[derive(Clone, Copy, Debug)]

@@ -5,12 +5,12 @@ use super::member::{has_privileges_of, is_superuser};
 use super::need::may_use;
 use super::object::require_schema;
 use super::{Object, is_subject};
-use crate::Oid;
 use crate::catalog::{
     Bindings, CatalogSnapshot, Column, Descriptor, FunctionDescriptor, Policy, TableDescriptor,
     stored_functions,
 };
-use crate::words::{PolicyCommand, Privileges};
+use sql_syntax::words::{PolicyCommand, Privileges};
+use sql_types::Oid;
 use std::collections::BTreeSet;
 
 /// The catalog of the timestamp, if the read is historical and the role is no superuser.

@@ -1,10 +1,11 @@
 //! Privileges on the system catalogs and on the objects of extensions.
 
+use sql_syntax::words::{ObjectKind, Privileges};
+use sql_types::{Oid, Result};
+
 use super::Object;
 use crate::catalog::builtin::acl::initial_acl;
 use crate::catalog::{AclItem, BuiltinClass, BuiltinDescriptor, CatalogSnapshot, Descriptor, VirtualTable};
-use crate::words::{ObjectKind, Privileges};
-use crate::{Oid, Result};
 
 pub fn class_of(table: &VirtualTable) -> BuiltinClass {
     if table.kind == 'v' { BuiltinClass::View } else { BuiltinClass::Table }

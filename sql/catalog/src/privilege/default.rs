@@ -1,11 +1,12 @@
 //! ALTER DEFAULT PRIVILEGES: the privilege lists that a role's new objects begin with. Those for one schema appear in its
 //! descriptor, those for everywhere in the database's.
 
+use sql_syntax::words::ObjectKind;
+use sql_types::Oid;
+
 use super::Object;
 use super::acl::default_list;
-use crate::Oid;
 use crate::catalog::{AclItem, CatalogSnapshot, DefaultAcl, Descriptor};
-use crate::words::ObjectKind;
 
 /// The kind under which defaults for an object of `kind` are stored.
 fn stored_as(kind: ObjectKind) -> ObjectKind {

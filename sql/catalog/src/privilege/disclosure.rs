@@ -5,6 +5,9 @@
 
 mod steps;
 
+use sql_syntax::words::Privileges;
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::Object;
 use super::as_of::obstacle;
 use super::member::{READ_ALL_SETTINGS, READ_ALL_STATS, has_privileges_of, is_superuser};
@@ -12,8 +15,6 @@ use super::need::WHOLE_ROW;
 use super::object::require_schema;
 use crate::catalog::{CatalogSnapshot, Column, TableDescriptor};
 use crate::ir::Bound;
-use crate::words::Privileges;
-use crate::{Oid, Result, SqlError, SqlState};
 
 /// This text replaces one that the viewer may not see, as in PostgreSQL.
 pub const REDACTED: &str = "<insufficient privilege>";

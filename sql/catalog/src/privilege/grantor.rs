@@ -5,8 +5,8 @@
 //! as one of the first superuser, as it does after `pg_upgrade`.
 
 use super::member::{MembershipKind, roles_of};
-use crate::Oid;
 use crate::catalog::{CatalogSnapshot, Descriptor, Membership};
+use sql_types::Oid;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// One grant of a role.

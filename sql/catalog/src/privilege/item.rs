@@ -1,8 +1,9 @@
 //! The text format of `aclitem`.
 
+use sql_syntax::words::Privileges;
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use crate::catalog::{AclItem, CatalogSnapshot};
-use crate::words::Privileges;
-use crate::{Oid, Result, SqlError, SqlState};
 
 /// An item as `aclitem` prints it: `grantee=privileges/grantor`, a star after a privilege with grant option.
 pub fn item_text(item: &AclItem, catalog: &CatalogSnapshot) -> String {

@@ -1,6 +1,7 @@
 //! Membership in roles, direct or through other roles.
 
-use crate::Oid;
+use sql_types::Oid;
+
 use crate::catalog::{CatalogSnapshot, Descriptor, Membership};
 
 /// Everybody who owns the current database belongs to this role.

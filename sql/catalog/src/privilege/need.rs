@@ -14,9 +14,9 @@ use crate::ir::{
     FromIndex, FromItem, FromKind, InsertSource, MergeAction, MergeClause, Modify, ModifyKind, Query, ReadAs,
     TargetUse,
 };
-use crate::registry::Registry;
-use crate::words::{ObjectKind, Privileges};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_syntax::words::{ObjectKind, Privileges};
+use sql_types::registry::Registry;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

@@ -1,13 +1,14 @@
 //! An object's owner and ACL, and the privileges that a role has on it.
 
+use sql_syntax::words::{ObjectKind, Privileges};
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::member::{self, MembershipKind, READ_ALL_DATA, WRITE_ALL_DATA, roles_of};
 use crate::catalog::sagas::SAGA_SCHEMA;
 use crate::catalog::{
     AclItem, BuiltinClass, BuiltinDescriptor, CatalogSnapshot, Column, Descriptor, ForeignDescriptor,
     FunctionDescriptor, RoleDescriptor, SagaDescriptor, SequenceDescriptor, TableDescriptor,
 };
-use crate::words::{ObjectKind, Privileges};
-use crate::{Oid, Result, SqlError, SqlState};
 
 /// Owner and privilege list of an object; without a list it has its kind's default.
 #[derive(Clone, Copy, Debug)]

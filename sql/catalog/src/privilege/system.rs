@@ -1,12 +1,13 @@
 //! Older builds applied default privileges to the tables of `pg_saga`. A grantee could then add triggers and foreign keys,
 //! through which its code runs as the superuser when the server writes. This module decides what the upgrade removes.
 
+use sql_syntax::words::{ObjectKind, Privileges};
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::Object;
 use super::member::is_superuser;
 use crate::catalog::sagas::is_protected;
 use crate::catalog::{AclItem, CatalogSnapshot, Descriptor, TableDescriptor, Trigger};
-use crate::words::{ObjectKind, Privileges};
-use crate::{Oid, Result, SqlError, SqlState};
 
 /// An object as the upgrade leaves it.
 pub struct Protected {

@@ -1,11 +1,12 @@
 //! Settings whose text has a grammar of its own, and settings that may only keep some values because another value would change
 //! results in a way this server does not do.
 
+use sql_types::types::format::OutputFormat;
+use sql_types::types::{Datum, Encoding, Io, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::definition::Definition;
 use super::value::canonical;
-use crate::types::format::OutputFormat;
-use crate::types::{Datum, Encoding, Io, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
 
 /// The values a setting may take here; anything else is rejected with 0A000.
 const ONLY: [(&str, &[&str]); 9] = [

@@ -2,8 +2,8 @@
 //! precedence.
 
 use super::{Context, Definition, Layers, Named, SettingId, SettingSource, Settings, Values, find};
-use crate::{Result, SqlError, SqlState};
 use sql_types::version::PostgresVersion;
+use sql_types::{Result, SqlError, SqlState};
 use std::sync::Arc;
 
 /// Settings that an option of `phantomdb start` decides, with that option.

@@ -3,9 +3,9 @@
 //! `DEFAULTS` are those that differ from PostgreSQL's; `ACTING` names the settings that change something here.
 
 use super::SettingSource;
-use crate::registry::table::{self, Row, Table as File};
-use crate::{Result, SqlError, SqlState};
+use sql_types::registry::table::{self, Row, Table as File};
 use sql_types::version::PostgresVersion;
+use sql_types::{Result, SqlError, SqlState};
 use std::borrow::Cow;
 use std::collections::HashMap;
 use std::sync::LazyLock;

@@ -1,6 +1,6 @@
 //! The values of a SET as one text.
 
-use crate::{Result, SqlError, SqlState};
+use sql_types::{Result, SqlError, SqlState};
 
 /// The values of a SET as one text: only list settings take several.
 pub fn joined(name: &str, values: &[String]) -> Result<String> {

@@ -3,11 +3,11 @@
 use super::definition::Definition;
 use super::log::Logging;
 use super::tracking::Tracking;
-use crate::syntax::Isolation;
-use crate::types::Encoding;
-use crate::types::format::{ByteaOutput, DateOrder, DateStyle, IntervalStyle, OutputFormat, XmlBinary};
-use crate::types::xml::XmlOption;
 use jiff::tz::{Offset, TimeZone};
+use sql_syntax::Isolation;
+use sql_types::types::Encoding;
+use sql_types::types::format::{ByteaOutput, DateOrder, DateStyle, IntervalStyle, OutputFormat, XmlBinary};
+use sql_types::types::xml::XmlOption;
 use sql_types::version::PostgresVersion;
 use std::time::Duration;
 

@@ -1,8 +1,8 @@
 //! A session's settings as names and canonical values, for another node.
 
 use super::{Context, Defaults, SettingSource, Settings, Values, find};
-use crate::Result;
 use serde::{Deserialize, Serialize};
+use sql_types::Result;
 use std::sync::Arc;
 
 /// Names with their values.

@@ -1,7 +1,8 @@
 //! Text to a setting's canonical value, and the form SHOW prints.
 
+use sql_types::{Result, SqlError, SqlState};
+
 use super::definition::{Definition, SettingKind};
-use crate::{Result, SqlError, SqlState};
 
 /// Units of one family with their size in the family's smallest step, largest first.
 const MEMORY: [(&str, i64); 5] =

@@ -1,9 +1,9 @@
 //! Selectivity of predicates, from a column's most common values and histogram, and from multi-column statistics.
 
 use super::{ColumnStatistics, ElementStatistics, TableStatistics, text_of};
-use crate::Result;
 use crate::catalog::TableDescriptor;
-use crate::types::{Datum, compare};
+use sql_types::Result;
+use sql_types::types::{Datum, compare};
 use std::ops::Bound;
 
 impl ColumnStatistics {

@@ -3,9 +3,9 @@
 //! Queries find out by probing whether a table is small enough for the row executor (`sql_exec::row::nested`). A large table is
 //! probed only occasionally, so probes cost almost nothing.
 
-use crate::Oid;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
+use sql_types::Oid;
 
 /// The number of queries between two probes, after a failed probe.
 const QUERIES_BETWEEN_PROBES: u32 = 64;

@@ -5,10 +5,11 @@
 use super::TableStatistics;
 use super::size_probes::SizeProbes;
 use crate::catalog::TableDescriptor;
-use crate::{Oid, Result, SqlError, SqlState, txn_error};
+use crate::txn_error;
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};

@@ -1,13 +1,13 @@
 //! DROP of the kinds of objects that users cannot create: what it names is built in, or missing.
 
 use super::names::{self, display, parts};
-use crate::access::ExecContext;
-use crate::catalog::builtin::{self, Row};
-use crate::catalog::virtual_table;
-use crate::syntax::ddl::DropAbsent;
-use crate::types::Datum;
-use crate::words::ObjectKind;
-use crate::{Result, SqlError, SqlState};
+use sql_catalog::catalog::builtin::{self, Row};
+use sql_catalog::catalog::virtual_table;
+use sql_runtime::access::ExecContext;
+use sql_syntax::ddl::DropAbsent;
+use sql_syntax::words::ObjectKind;
+use sql_types::types::Datum;
+use sql_types::{Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 
 pub(super) fn drop(drop: &DropAbsent, cx: &mut ExecContext<'_>) -> Result<String> {

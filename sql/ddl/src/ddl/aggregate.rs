@@ -3,15 +3,15 @@
 use super::binding::usable_type;
 use super::names::display;
 use super::{function, temporary};
-use crate::access::ExecContext;
-use crate::bind::{Names, SupportFunction, bind_operator, is_polymorphic};
-use crate::catalog::{AggregateMode, FunctionDescriptor, UserAggregate};
-use crate::expr::is_built;
-use crate::ir::ExprKind;
-use crate::registry::Registry;
-use crate::syntax::ddl::{ArgumentMode, CreateAggregate, Parameters};
-use crate::types::TypeRef;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_bind::bind::{Names, SupportFunction, bind_operator, is_polymorphic};
+use sql_catalog::catalog::{AggregateMode, FunctionDescriptor, UserAggregate};
+use sql_catalog::ir::ExprKind;
+use sql_plan::expr::is_built;
+use sql_runtime::access::ExecContext;
+use sql_syntax::ddl::{ArgumentMode, CreateAggregate, Parameters};
+use sql_types::registry::Registry;
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 
 /// The parameters of a mode; those of the moving one begin with `m`.

@@ -12,12 +12,12 @@ use super::{
     change, check, cluster, column, constraint, drop, foreign_key, hint, index, inherit, logged, method,
     owner, partition, partition_tree, rename, retype, role, sequence, table, trigger, typed, view,
 };
-use crate::access::{ExecContext, Steps};
-use crate::catalog::Descriptor;
-use crate::exec::write::Hold;
-use crate::syntax::access::RoleName;
-use crate::syntax::ddl::{AlterAction, ObjectKind};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::catalog::Descriptor;
+use sql_exec::write::Hold;
+use sql_runtime::access::{ExecContext, Steps};
+use sql_syntax::access::RoleName;
+use sql_syntax::ddl::{AlterAction, ObjectKind};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Ident, ObjectName, TableConstraint};
 use txn::TableMode;
 
@@ -251,8 +251,8 @@ async fn other(found: &Descriptor, action: &AlterAction, cx: &mut ExecContext<'_
     match (found, action) {
         (Descriptor::Sequence(found), AlterAction::Sequence(options)) => {
             let owner = cx.txn.catalog().snapshot().identity_of(found).map(|(table, _)| table.name.clone());
-            let takes_owner = |o: &crate::syntax::ddl::SequenceOption| {
-                matches!(o, crate::syntax::ddl::SequenceOption::OwnedBy(_))
+            let takes_owner = |o: &sql_syntax::ddl::SequenceOption| {
+                matches!(o, sql_syntax::ddl::SequenceOption::OwnedBy(_))
             };
             if let Some(table) = owner.filter(|_| options.iter().any(takes_owner)) {
                 let message = "cannot change ownership of identity sequence";

@@ -1,16 +1,16 @@
 //! Types and expressions of definitions, bound as the session sees the catalog.
 
-use crate::access::ExecContext;
-use crate::bind::body::bind_calling_text;
-use crate::bind::{BindContext, ParamTypes, bind_with_calls, system_column_name};
-use crate::catalog::{BuiltinClass, TableDescriptor};
-use crate::ir::{Expr, ExprKind, TABLE_OID};
-use crate::privilege::Object;
-use crate::privilege::builtin::require_builtin;
-use crate::registry::Registry;
-use crate::types::TypeRef;
-use crate::words::{ObjectKind, Privileges};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_bind::bind::body::bind_calling_text;
+use sql_bind::bind::{BindContext, ParamTypes, bind_with_calls, system_column_name};
+use sql_catalog::catalog::{BuiltinClass, TableDescriptor};
+use sql_catalog::ir::{Expr, ExprKind, TABLE_OID};
+use sql_catalog::privilege::Object;
+use sql_catalog::privilege::builtin::require_builtin;
+use sql_runtime::access::ExecContext;
+use sql_syntax::words::{ObjectKind, Privileges};
+use sql_types::registry::Registry;
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result, SqlError, SqlState};
 
 /// Runs `bind` with what binding inside DDL sees; there are no parameters.
 pub(super) fn with_binder<T>(
@@ -28,7 +28,7 @@ pub(super) fn with_binder<T>(
 
 /// A column type as the catalog of this transaction knows it.
 pub(super) fn resolve_type(cx: &ExecContext<'_>, ty: &sqlparser::ast::DataType) -> Result<TypeRef> {
-    with_binder(cx, |bind_cx| crate::bind::resolve_type(bind_cx, ty))
+    with_binder(cx, |bind_cx| sql_bind::bind::resolve_type(bind_cx, ty))
 }
 
 /// As `resolve_type`, for a type that a new definition is made of.
@@ -60,7 +60,7 @@ pub(super) fn collated(
     collation: Option<&sqlparser::ast::ObjectName>,
 ) -> Result<TypeRef> {
     let Some(collation) = collation else { return Ok(ty) };
-    let under = with_binder(cx, |bind_cx| crate::bind::collated(bind_cx, ty, collation))?;
+    let under = with_binder(cx, |bind_cx| sql_bind::bind::collated(bind_cx, ty, collation))?;
     Ok(TypeRef { collation: under.collation, ..ty })
 }
 
@@ -71,7 +71,7 @@ pub(super) fn bind_text(
     table: Option<&TableDescriptor>,
     want: TypeRef,
 ) -> Result<Expr> {
-    with_binder(cx, |bind_cx| crate::bind::bind_expr_text(bind_cx, text, table, Some(want)))
+    with_binder(cx, |bind_cx| sql_bind::bind::bind_expr_text(bind_cx, text, table, Some(want)))
 }
 
 /// A column's default: 0A000 when it wants to read a column.
@@ -93,7 +93,7 @@ pub(super) fn check_constants(
     text: &str,
     table: Option<&TableDescriptor>,
 ) -> Result<()> {
-    crate::plan::check_constants(
+    sql_plan::plan::check_constants(
         with_binder(cx, |bind_cx| bind_with_calls(bind_cx, text, table, None))?,
         cx.call(),
     )

@@ -2,19 +2,19 @@
 
 use super::binding::resolve_type;
 use super::{change, names};
-use crate::access::ExecContext;
-use crate::bind::Names;
-use crate::catalog::{
+use sql_bind::bind::Names;
+use sql_catalog::catalog::{
     BuiltinClass, BuiltinDescriptor, CatalogSnapshot, Descriptor, ExtensionDescriptor, virtual_tables,
 };
-use crate::privilege::builtin::class_of;
-use crate::privilege::default;
-use crate::registry::extension::{self, Known};
-use crate::registry::{ProcRow, Registry};
-use crate::syntax::ddl::RoutineName;
-use crate::words::ObjectKind;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::privilege::builtin::class_of;
+use sql_catalog::privilege::default;
+use sql_runtime::access::ExecContext;
+use sql_syntax::ddl::RoutineName;
+use sql_syntax::words::ObjectKind;
+use sql_types::registry::extension::{self, Known};
+use sql_types::registry::{ProcRow, Registry};
 use sql_types::version::PostgresVersion;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::DataType;
 
 pub(super) async fn store(mut record: BuiltinDescriptor, cx: &mut ExecContext<'_>) -> Result<()> {

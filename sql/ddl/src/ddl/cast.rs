@@ -2,13 +2,13 @@
 
 use super::binding::{resolve_type, usable_type};
 use super::{change, dependency, drop, names, routine};
-use crate::access::ExecContext;
-use crate::bind::Names;
-use crate::catalog::{DatabaseDescriptor, Descriptor, FunctionDescriptor, UserCast, UserCastMethod};
-use crate::privilege::member::has_privileges_of;
-use crate::registry::Registry;
-use crate::syntax::ddl::{CastBy, CreateCast, RoutineKind};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_bind::bind::Names;
+use sql_catalog::catalog::{DatabaseDescriptor, Descriptor, FunctionDescriptor, UserCast, UserCastMethod};
+use sql_catalog::privilege::member::has_privileges_of;
+use sql_runtime::access::ExecContext;
+use sql_syntax::ddl::{CastBy, CreateCast, RoutineKind};
+use sql_types::registry::Registry;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::DataType;
 
 pub(super) async fn create(create: &CreateCast, cx: &mut ExecContext<'_>) -> Result<()> {
@@ -136,8 +136,8 @@ fn check_function(
         _ if function.kind() != 'f' => "cast function must be a normal function",
         _ if function.returns_set => "cast function must not return a set",
         _ => {
-            let object = crate::privilege::Object::function(function);
-            let execute = crate::words::Privileges::EXECUTE;
+            let object = sql_catalog::privilege::Object::function(function);
+            let execute = sql_syntax::words::Privileges::EXECUTE;
             return object.require(cx.txn.catalog().snapshot(), cx.info.role, execute, &function.name);
         }
     };

@@ -5,14 +5,14 @@
 use super::dependency::{self, Object};
 use super::renamed_type::literal_types;
 use super::{change, composite, database, enum_literal, rewrite, types};
-use crate::access::{ExecContext, TableReader, run_inner};
-use crate::catalog::{CatalogSnapshot, Descriptor, TableDescriptor, TypeDefinition, TypeDescriptor};
-use crate::plan::{CatalogChange, CatalogWrite, Plans};
-use crate::syntax::Fragment;
-use crate::syntax::ddl::AlterAction;
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState};
 use futures::future::BoxFuture;
+use sql_catalog::catalog::{CatalogSnapshot, Descriptor, TableDescriptor, TypeDefinition, TypeDescriptor};
+use sql_plan::plan::{CatalogChange, CatalogWrite, Plans};
+use sql_runtime::access::{ExecContext, TableReader, run_inner};
+use sql_syntax::Fragment;
+use sql_syntax::ddl::AlterAction;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
 
 /// Returns the command tag.
 pub fn write_catalog<'a>(

@@ -3,14 +3,15 @@
 use super::renamed_type::Renamed;
 use super::tablespace::regions;
 use super::{enum_literal, index, names, partition_tree};
-use crate::access::{ExecContext, sequence};
-use crate::catalog::store::{descriptor_key, encode, name_key, relation_name_key};
-use crate::catalog::{Descriptor, SequenceDescriptor, TableDescriptor};
-use crate::privilege::default;
-use crate::privilege::extension_acl;
-use crate::privilege::member::has_privileges_of;
-use crate::registry::extension::{self, Known};
-use crate::{Oid, Result, SqlError, SqlState, txn_error};
+use sql_catalog::catalog::store::{descriptor_key, encode, name_key, relation_name_key};
+use sql_catalog::catalog::{Descriptor, SequenceDescriptor, TableDescriptor};
+use sql_catalog::privilege::default;
+use sql_catalog::privilege::extension_acl;
+use sql_catalog::privilege::member::has_privileges_of;
+use sql_catalog::txn_error;
+use sql_runtime::access::{ExecContext, sequence};
+use sql_types::registry::extension::{self, Known};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::time::Duration;
 use tokio::time::Instant;
 use txn::{Key, LatestSource, LockMode, LockObject, TableMode, WaitPolicy};
@@ -417,7 +418,7 @@ pub(super) fn require_maintainer(
     name: &str,
     table: &TableDescriptor,
 ) -> Result<()> {
-    match crate::privilege::object::may_maintain(cx.txn.catalog().snapshot(), cx.info.role, table.oid) {
+    match sql_catalog::privilege::object::may_maintain(cx.txn.catalog().snapshot(), cx.info.role, table.oid) {
         true => Ok(()),
         false => require_owner(cx, what, name, table.owner),
     }

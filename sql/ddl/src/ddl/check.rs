@@ -8,17 +8,17 @@ use super::names::{fold, made_up};
 use super::partition_tree::{self, Inheritable, not_only, rejected};
 use super::stored::{StoredText, for_children, spelling, stored_text};
 use super::{change, drop as dropping, rewrite, row_value};
-use crate::access::ExecContext;
-use crate::bind::body::{needs_session, prevents_inlining};
-use crate::bind::{PredicateKind, bind_predicate, bind_with_calls};
-use crate::catalog::{CheckConstraint, Descriptor, TableDescriptor};
-use crate::expr::compile;
-use crate::ir::ColumnRef;
-use crate::pgcatalog::expression::columns_read;
-use crate::plan::ColumnSource;
-use crate::table::check_violated;
-use crate::types::TypeRef;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_bind::bind::body::{needs_session, prevents_inlining};
+use sql_bind::bind::{PredicateKind, bind_predicate, bind_with_calls};
+use sql_catalog::catalog::{CheckConstraint, Descriptor, TableDescriptor};
+use sql_catalog::ir::ColumnRef;
+use sql_plan::expr::compile;
+use sql_plan::plan::ColumnSource;
+use sql_plan::table::check_violated;
+use sql_runtime::access::ExecContext;
+use sql_system::pgcatalog::expression::columns_read;
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{CheckConstraint as AstCheck, TableConstraint};
 
 /// How a check comes to a table.
@@ -203,7 +203,7 @@ pub(super) async fn check_rows(
             row_value::stored(cx, &check.expr, table, boolean)
         }
         Ok(mut expr) => {
-            crate::bind::virtuals::expand_row(&mut expr, table, cx.txn.catalog().snapshot())?;
+            sql_bind::bind::virtuals::expand_row(&mut expr, table, cx.txn.catalog().snapshot())?;
             let width = table.columns.len();
             let slot =
                 |c: ColumnRef| usize::try_from(c.column).ok()?.checked_sub(1).filter(|slot| *slot < width);

@@ -3,9 +3,9 @@
 
 use super::names::{find, fold, no_relation};
 use super::{change, dependency};
-use crate::access::ExecContext;
-use crate::catalog::{AccessMethod, Descriptor, IndexDescriptor, TableDescriptor};
-use crate::{Result, SqlError, SqlState};
+use sql_catalog::catalog::{AccessMethod, Descriptor, IndexDescriptor, TableDescriptor};
+use sql_runtime::access::ExecContext;
+use sql_types::{Result, SqlError, SqlState};
 use sqlparser::ast::{Ident, ObjectName};
 
 pub(super) async fn table(

@@ -2,14 +2,14 @@
 
 use super::names::{self, display, fold, new_schema, parts};
 use super::{change, owner};
-use crate::access::ExecContext;
-use crate::bind::no_collation;
-use crate::catalog::{CollationDescriptor, CollationProvider, Descriptor};
-use crate::functions::check_locale;
-use crate::registry::Registry;
-use crate::syntax::ddl::{AlterAction, Parameters};
-use crate::types::locale::{Locale, builtin_name};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_bind::bind::no_collation;
+use sql_catalog::catalog::{CollationDescriptor, CollationProvider, Descriptor};
+use sql_functions::check_locale;
+use sql_runtime::access::ExecContext;
+use sql_syntax::ddl::{AlterAction, Parameters};
+use sql_types::registry::Registry;
+use sql_types::types::locale::{Locale, builtin_name};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 use std::sync::Arc;
 

@@ -17,16 +17,17 @@ pub(super) use definition::{
 };
 pub(super) use identity::sequence_of;
 
+use sql_bind::bind::system_column_number;
+use sql_catalog::catalog::{Descriptor, TableDescriptor};
+use sql_runtime::access::ExecContext;
+use sql_syntax::ddl::{AlterAction, ColumnHint};
+use sql_types::types::{self, Datum, TypeRef};
+use sql_types::{Result, SqlError, SqlState};
+
 use super::alter::lock_mode;
 use super::dependency::Object;
 use super::partition_tree::{self, Inheritable, not_only, rejected};
 use super::{change, drop as dropping, hint, index, names, partition, retype, rewrite, stored};
-use crate::access::ExecContext;
-use crate::bind::system_column_number;
-use crate::catalog::{Descriptor, TableDescriptor};
-use crate::syntax::ddl::{AlterAction, ColumnHint};
-use crate::types::{self, Datum, TypeRef};
-use crate::{Result, SqlError, SqlState};
 
 pub(super) fn no_column(table: &TableDescriptor, name: &str) -> SqlError {
     let message = format!("column \"{name}\" of relation \"{}\" does not exist", table.name);

@@ -4,12 +4,12 @@ use super::names::{display, fold, parts};
 use super::{
     cast, change, composite, dependency, drop, language, names, policy, role, routine, statistics, types,
 };
-use crate::access::ExecContext;
-use crate::catalog::{
+use sql_catalog::catalog::{
     Column, Descriptor, OperatorDescriptor, OperatorFamilyDescriptor, Trigger, TypeDefinition,
 };
-use crate::syntax::ddl::{CommentOn, ObjectKind};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_runtime::access::ExecContext;
+use sql_syntax::ddl::{CommentOn, ObjectKind};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Ident, ObjectName};
 
 pub(super) async fn set(on: &CommentOn, text: Option<&String>, cx: &mut ExecContext<'_>) -> Result<()> {
@@ -122,7 +122,7 @@ pub(super) fn object(kind: ObjectKind, name: &ObjectName, cx: &ExecContext<'_>) 
         | ObjectKind::TextSearchConfiguration
         | ObjectKind::TextSearchDictionary => drop::lookup(kind, name, cx)?,
         ObjectKind::Role
-            if catalog.role(&last()?).is_some_and(|it| crate::catalog::is_newer_role(it.oid)) =>
+            if catalog.role(&last()?).is_some_and(|it| sql_catalog::catalog::is_newer_role(it.oid)) =>
         {
             return Err(SqlError::not_built("a comment on this predefined role"));
         }

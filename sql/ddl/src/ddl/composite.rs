@@ -4,13 +4,15 @@ use super::binding::{self, usable_type};
 use super::dependency::Object;
 use super::names::{self, fold};
 use super::{alter, change, owner, rename, retype, temporary, typed};
-use crate::access::ExecContext;
-use crate::catalog::{CatalogSnapshot, Column, CompositeDescriptor, Descriptor, TableDescriptor, has_key};
-use crate::oid::derived::row_type;
-use crate::syntax::ddl::AlterAction;
-use crate::table::storable;
-use crate::types::{TypeRef, format_type};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::catalog::{
+    CatalogSnapshot, Column, CompositeDescriptor, Descriptor, TableDescriptor, has_key,
+};
+use sql_plan::table::storable;
+use sql_runtime::access::ExecContext;
+use sql_syntax::ddl::AlterAction;
+use sql_types::oid::derived::row_type;
+use sql_types::types::{TypeRef, format_type};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{ColumnDef, ColumnOption, ObjectName};
 
 pub(super) async fn create(

@@ -2,9 +2,9 @@
 
 use super::stored::StoredText;
 use super::{check, exclusion, foreign_key, unique_key};
-use crate::access::ExecContext;
-use crate::catalog::TableDescriptor;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::catalog::TableDescriptor;
+use sql_runtime::access::ExecContext;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{
     CheckConstraint as AstCheck, ColumnOption, ForeignKeyConstraint, Ident, IndexColumn as AstColumn,
     PrimaryKeyConstraint, TableConstraint, UniqueConstraint,
@@ -24,7 +24,7 @@ pub(super) fn of_column(
             ..key.clone()
         }),
         ColumnOption::Unique(unique) => {
-            let (name, has_one_null) = crate::syntax::keys::unique_name(name);
+            let (name, has_one_null) = sql_syntax::keys::unique_name(name);
             let mut key = UniqueConstraint { name, columns: vec![AstColumn::from(own())], ..unique.clone() };
             if has_one_null {
                 key.nulls_distinct = sqlparser::ast::NullsDistinctOption::NotDistinct;

@@ -5,18 +5,18 @@ use super::names::{find, no_relation};
 use super::table::{check_options, new_table, persistence, set_layout};
 use super::tablespace::assign;
 use super::{change, temporary, truncate, view};
-use crate::access::{ExecContext, RowSink};
-use crate::bind::{BindContext, ParamTypes, bind_stored, bind_unread, rebind_stored};
-use crate::catalog::{Descriptor, MaterializedView, StoredQuery, TableDescriptor, schema_name};
-use crate::ir::{
+use sql_bind::bind::{BindContext, ParamTypes, bind_stored, bind_unread, rebind_stored};
+use sql_catalog::catalog::{Descriptor, MaterializedView, StoredQuery, TableDescriptor, schema_name};
+use sql_catalog::ir::{
     ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind, InsertSource, Modify, ModifyKind, Query,
     rewrite,
 };
-use crate::plan::{Around, CostClass, Locks, ModifyPlan, Plan, PlanContext, PlanKind, plan_modify};
-use crate::privilege::need;
-use crate::syntax::ddl::CreateTableAs;
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::privilege::need;
+use sql_plan::plan::{Around, CostClass, Locks, ModifyPlan, Plan, PlanContext, PlanKind, plan_modify};
+use sql_runtime::access::{ExecContext, RowSink};
+use sql_syntax::ddl::CreateTableAs;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 use std::sync::Arc;
 use txn::TableMode;
@@ -46,7 +46,7 @@ pub(super) async fn create(
     let columns = view::columns(cx, &query, &create.columns, "too many column names were specified")?;
     columns.iter().try_for_each(|column| super::binding::require_usage(cx, column.ty.oid))?;
     let is_temporary = cx.info.temporary_schema(cx.txn.catalog().snapshot()) == Some(schema);
-    if !is_temporary && create.on_commit != crate::words::OnCommit::PreserveRows {
+    if !is_temporary && create.on_commit != sql_syntax::words::OnCommit::PreserveRows {
         let message = "ON COMMIT can only be used on temporary tables";
         return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message));
     }
@@ -162,7 +162,7 @@ fn reject_concurrently(
         return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
     }
     let catalog = cx.txn.catalog().snapshot();
-    let fits = |i: &crate::catalog::IndexDescriptor| {
+    let fits = |i: &sql_catalog::catalog::IndexDescriptor| {
         i.is_valid() && i.unique && i.predicate.is_none() && i.columns.iter().all(|c| c.expr.is_none())
     };
     if !catalog.indexes_of(table.oid).any(fits) {
@@ -182,7 +182,7 @@ async fn fill(cx: &mut ExecContext<'_>, table: Oid, mut query: Query) -> Result<
         catalog.get(table).cloned().ok_or_else(|| SqlError::internal("table vanished during DDL"))?;
     let Descriptor::Table(descriptor) = &*target else { return Err(SqlError::internal("not a table")) };
     need::check_query(&catalog, descriptor.owner, &query)?;
-    crate::bind::virtuals::expand_query(&mut query, &catalog)?;
+    sql_bind::bind::virtuals::expand_query(&mut query, &catalog)?;
     let kind = ModifyKind::Insert {
         columns: descriptor.columns.iter().map(|c| c.number).collect(),
         source: InsertSource::Query(Box::new(query)),

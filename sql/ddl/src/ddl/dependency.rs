@@ -10,26 +10,26 @@ mod message;
 mod operator_family;
 mod texts;
 
-use crate::catalog::sagas::SAGA_SCHEMA;
 pub(super) use bound::readers_of_column;
 pub(super) use message::{confirm, describe, kind_word, required_by};
 pub(super) use operator_family::partitioned_by;
+use sql_catalog::catalog::sagas::SAGA_SCHEMA;
 use texts::{of_call, of_cast, of_collation, of_extension, of_type_name};
 
 use super::extension::member::{as_object, holder};
 use super::partition::is_in_key;
 use super::stored::StoredText;
-use crate::Oid;
-use crate::catalog::{
+use rustc_hash::FxHashMap;
+use sql_catalog::catalog::{
     CatalogSnapshot, Descriptor, PLPGSQL_EXTENSION, PLPGSQL_LANGUAGE, StoredQuery, TableDescriptor,
     TypeDefinition, UserCast, UserCastMethod,
 };
-use crate::oid::derived;
-use crate::pgcatalog::class_of;
-use crate::registry::RangeRow;
-use crate::registry::extension::{self, Known};
-use crate::words::FunctionLanguage;
-use rustc_hash::FxHashMap;
+use sql_syntax::words::FunctionLanguage;
+use sql_system::pgcatalog::class_of;
+use sql_types::Oid;
+use sql_types::oid::derived;
+use sql_types::registry::RangeRow;
+use sql_types::registry::extension::{self, Known};
 
 /// Something that can be dropped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

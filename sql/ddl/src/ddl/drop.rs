@@ -3,16 +3,16 @@
 use super::dependency::{self, Dependent, Object};
 use super::names::{self, display, find, parts};
 use super::{change, collation, composite, database, index, language, saga, types};
-use crate::access::ExecContext;
-use crate::bind::no_collation;
-use crate::catalog::{
+use rustc_hash::FxHashSet;
+use sql_bind::bind::no_collation;
+use sql_catalog::catalog::{
     CatalogSnapshot, Descriptor, PLPGSQL_EXTENSION, SequenceDescriptor, TableDescriptor, storage_of,
 };
-use crate::privilege::member::has_privileges_of;
-use crate::registry::RangeRow;
-use crate::syntax::ddl::ObjectKind;
-use crate::{Oid, Result, SqlError, SqlState};
-use rustc_hash::FxHashSet;
+use sql_catalog::privilege::member::has_privileges_of;
+use sql_runtime::access::ExecContext;
+use sql_syntax::ddl::ObjectKind;
+use sql_types::registry::RangeRow;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 use std::sync::Arc;
 use txn::TableMode;
@@ -381,7 +381,7 @@ async fn one(object: Object, cx: &mut ExecContext<'_>) -> Result<()> {
                 Descriptor::Index(_) => drop_index(oid, cx).await,
                 Descriptor::Sequence(sequence) => {
                     cx.node.sequences.forget(sequence);
-                    let key = crate::catalog::store::sequence_key(sequence).into();
+                    let key = sql_catalog::catalog::store::sequence_key(sequence).into();
                     cx.txn.write(cx.node, "DROP SEQUENCE")?.delete(key);
                     change::remove(cx, &found).await
                 }

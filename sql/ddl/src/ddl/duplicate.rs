@@ -2,17 +2,18 @@
 //! sequence values get new storage.
 
 use super::fill::Filler;
-use crate::access::ExecContext;
-use crate::catalog::feature::OUT_OF_LINE_VALUES;
-use crate::catalog::keys::{OUT_OF_LINE_INDEX, index_prefixes, out_of_line_prefix};
-use crate::catalog::store::insert;
-use crate::catalog::{
+use sql_catalog::catalog::feature::OUT_OF_LINE_VALUES;
+use sql_catalog::catalog::keys::{OUT_OF_LINE_INDEX, index_prefixes, out_of_line_prefix};
+use sql_catalog::catalog::store::insert;
+use sql_catalog::catalog::{
     CatalogSnapshot, Descriptor, SequenceDescriptor, SequencePosition, TableDescriptor, storage_of,
 };
-use crate::node::SqlNode;
-use crate::shared::SequenceState;
-use crate::shared::backups::DataSnapshot;
-use crate::{Oid, Result, txn_error};
+use sql_catalog::txn_error;
+use sql_runtime::access::ExecContext;
+use sql_runtime::node::SqlNode;
+use sql_state::shared::SequenceState;
+use sql_state::shared::backups::DataSnapshot;
+use sql_types::{Oid, Result};
 use storage::engine::Span;
 use storage::key::{split_table_prefix, table_prefix};
 use txn::KvBlock;

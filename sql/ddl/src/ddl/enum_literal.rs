@@ -6,10 +6,11 @@
 
 use super::renamed_type::literal_types;
 use super::{change, composite};
-use crate::access::ExecContext;
-use crate::catalog::store::{decode_row, descriptor_key, descriptors_span};
-use crate::catalog::{CatalogSnapshot, Descriptor, TypeDefinition};
-use crate::{Oid, Result, SqlError, txn_error};
+use sql_catalog::catalog::store::{decode_row, descriptor_key, descriptors_span};
+use sql_catalog::catalog::{CatalogSnapshot, Descriptor, TypeDefinition};
+use sql_catalog::txn_error;
+use sql_runtime::access::ExecContext;
+use sql_types::{Oid, Result, SqlError};
 use std::collections::BTreeSet;
 use storage::engine::Direction;
 use txn::{Key, KvBlock, LockMode};

@@ -10,12 +10,12 @@ pub use tag::tag_of;
 
 use super::names::{display, fold};
 use super::{change, function, role};
-use crate::access::ExecContext;
-use crate::catalog::{DdlEvent, Descriptor, EventTriggerDescriptor};
-use crate::privilege::member::is_superuser;
-use crate::syntax::ddl::{AlterAction, CreateEventTrigger};
-use crate::words::Fires;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::catalog::{DdlEvent, Descriptor, EventTriggerDescriptor};
+use sql_catalog::privilege::member::is_superuser;
+use sql_runtime::access::ExecContext;
+use sql_syntax::ddl::{AlterAction, CreateEventTrigger};
+use sql_syntax::words::Fires;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 
 fn syntax_error(message: String) -> SqlError {

@@ -5,18 +5,18 @@ use super::index::{self, NewIndex, access_method, current, included, index_colum
 use super::names::{fold, made_up};
 use super::stored::StoredText;
 use super::{change, foreign_key, rewrite};
-use crate::access::{ExecContext, TableReader};
-use crate::bind::bind_operator;
-use crate::catalog::{AccessMethod, IndexColumn, IndexDescriptor, TableDescriptor};
-use crate::exec::write::exclusion::Candidate;
-use crate::expr::CallContext;
-use crate::expr::EvalContext;
-use crate::ir::ExprKind;
-use crate::pgcatalog::{class_for, operator_family};
-use crate::registry::{OperatorRow, Registry};
-use crate::syntax::tablespace::of_key;
-use crate::types::{TypeRef, format_type};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_bind::bind::bind_operator;
+use sql_catalog::catalog::{AccessMethod, IndexColumn, IndexDescriptor, TableDescriptor};
+use sql_catalog::ir::ExprKind;
+use sql_exec::write::exclusion::Candidate;
+use sql_plan::expr::CallContext;
+use sql_plan::expr::EvalContext;
+use sql_runtime::access::{ExecContext, TableReader};
+use sql_syntax::tablespace::of_key;
+use sql_system::pgcatalog::{class_for, operator_family};
+use sql_types::registry::{OperatorRow, Registry};
+use sql_types::types::{TypeRef, format_type};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{ExcludeConstraint, ExcludeConstraintElement, ExcludeConstraintOperator};
 
 pub(super) async fn add(

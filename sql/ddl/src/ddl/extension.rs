@@ -9,16 +9,16 @@ mod script;
 
 use super::names::{fold, new_schema, parts, schema_named, target};
 use super::{builtin, change, function, language, schema, view};
-use crate::access::ExecContext;
-use crate::catalog::{
+use sql_catalog::catalog::{
     CatalogSnapshot, Descriptor, ExtensionDescriptor, FunctionDescriptor, PLPGSQL_EXTENSION, ViewDescriptor,
 };
-use crate::info::SessionInfo;
-use crate::registry::extension::{self, Known, PLPGSQL};
-use crate::shared::extension_files::ExtensionFiles;
-use crate::syntax::ddl::{AlterAction, CreateExtension, CreateFunction, CreateView};
-use crate::syntax::{self, Body, DdlStatement};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_runtime::access::ExecContext;
+use sql_state::info::SessionInfo;
+use sql_state::shared::extension_files::ExtensionFiles;
+use sql_syntax::ddl::{AlterAction, CreateExtension, CreateFunction, CreateView};
+use sql_syntax::{Body, DdlStatement};
+use sql_types::registry::extension::{self, Known, PLPGSQL};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Ident, ObjectName};
 use std::pin::Pin;
 use std::sync::Arc;
@@ -309,19 +309,19 @@ pub(super) fn named(name: &str, cx: &ExecContext<'_>) -> Result<ExtensionDescrip
 
 /// The statements of an extension's script.
 fn script_of(known: &Known) -> Result<Vec<DdlStatement>> {
-    let made = |statement: syntax::Statement| match statement.body {
+    let made = |statement: sql_syntax::Statement| match statement.body {
         Body::OwnDdl(definition) => Ok(*definition),
         _ => Err(SqlError::internal("an extension's script has statements other than DDL")),
     };
-    syntax::parse(known.script)?.into_iter().map(made).collect()
+    sql_syntax::parse(known.script)?.into_iter().map(made).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::catalog::FEATURES;
+    use sql_catalog::catalog::FEATURES;
 
-    use crate::registry::extension::{ALL, lacking};
+    use sql_types::registry::extension::{ALL, lacking};
     use std::ops::Range;
 
     #[test]

@@ -1,9 +1,10 @@
 //! Rows and index entries made from existing rows, into storage that is new: sorted and written in bulk.
 
-use crate::access::ExecContext;
-use crate::exec::write::first_taken;
-use crate::table::could_not_create;
-use crate::{Oid, Result, txn_error};
+use sql_catalog::txn_error;
+use sql_exec::write::first_taken;
+use sql_plan::table::could_not_create;
+use sql_runtime::access::ExecContext;
+use sql_types::{Oid, Result};
 use txn::{Load, RunWrite};
 
 /// Fills the primary storage or indexes of a table, each under a number of the caller's.

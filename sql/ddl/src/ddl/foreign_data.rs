@@ -2,14 +2,14 @@
 
 use super::names::{display, fold};
 use super::{change, owner, role};
-use crate::access::ExecContext;
-use crate::catalog::{CatalogSnapshot, Descriptor, ForeignDescriptor, ForeignTable, Persistence};
-use crate::privilege::Object;
-use crate::privilege::member::is_superuser;
-use crate::syntax::ddl::{AlterAction, CreateForeign, CreateTable, ObjectKind, OptionChange, ServerClause};
-use crate::words::ObjectKind::{ForeignDataWrapper, ForeignServer};
-use crate::words::{self, Privileges, ReplicaIdentity};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::catalog::{CatalogSnapshot, Descriptor, ForeignDescriptor, ForeignTable, Persistence};
+use sql_catalog::privilege::Object;
+use sql_catalog::privilege::member::is_superuser;
+use sql_runtime::access::ExecContext;
+use sql_syntax::ddl::{AlterAction, CreateForeign, CreateTable, ObjectKind, OptionChange, ServerClause};
+use sql_syntax::words::ObjectKind::{ForeignDataWrapper, ForeignServer};
+use sql_syntax::words::{self, Privileges, ReplicaIdentity};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 
 pub(super) async fn create(create: &CreateForeign, cx: &mut ExecContext<'_>) -> Result<()> {

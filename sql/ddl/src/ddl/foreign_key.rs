@@ -9,20 +9,20 @@ use super::constraint::{has_constraint, reject_taken};
 use super::index::{column_number, current, is_system_column};
 use super::names::{display, fold, made_up, table};
 use super::{change, rewrite};
-use crate::access::ExecContext;
-use crate::bind::Names;
-use crate::catalog::{
+use sql_bind::bind::Names;
+use sql_catalog::catalog::{
     CatalogSnapshot, Descriptor, ForeignKey, IndexColumn, IndexDescriptor, Persistence, ReferentialAction,
     TableDescriptor,
 };
-use crate::exec::write::{Hold, check_all_references};
-use crate::plan::ForeignKeyPlan;
-use crate::privilege::Object;
-use crate::privilege::need::may_use;
-use crate::syntax::keys::{unmarked, with_period};
-use crate::types::TypeRef;
-use crate::words::{Deferral, Privileges};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::privilege::Object;
+use sql_catalog::privilege::need::may_use;
+use sql_exec::write::{Hold, check_all_references};
+use sql_plan::plan::ForeignKeyPlan;
+use sql_runtime::access::ExecContext;
+use sql_syntax::keys::{unmarked, with_period};
+use sql_syntax::words::{Deferral, Privileges};
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{
     ConstraintCharacteristics, ConstraintReferenceMatchKind, DeferrableInitial, ForeignKeyConstraint, Ident,
     ReferentialAction as AstAction,

@@ -6,19 +6,19 @@ mod unquoted;
 use super::binding::{bind_text, resolve_type, usable_type, with_binder};
 use super::names::{self, display, fold, parts};
 use super::{change, routine, stored, temporary};
-use crate::access::ExecContext;
-use crate::bind::body::{as_read, program_of};
-use crate::bind::is_polymorphic;
-use crate::bind::{Names, SupportFunction, support_function};
-use crate::catalog::{Descriptor, FunctionArg, FunctionColumn, FunctionDescriptor};
-use crate::expr::routine::extra_check;
-use crate::privilege::need::require_execute;
-use crate::registry::Registry;
-use crate::syntax::ddl::{Argument, ArgumentMode, CreateFunction, FunctionBody, Returned};
-use crate::syntax::plpgsql::program::Reading;
-use crate::types::TypeRef;
-use crate::words::FunctionLanguage;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_bind::bind::body::{as_read, program_of};
+use sql_bind::bind::is_polymorphic;
+use sql_bind::bind::{Names, SupportFunction, support_function};
+use sql_catalog::catalog::{Descriptor, FunctionArg, FunctionColumn, FunctionDescriptor};
+use sql_catalog::privilege::need::require_execute;
+use sql_plan::expr::routine::extra_check;
+use sql_runtime::access::ExecContext;
+use sql_syntax::ddl::{Argument, ArgumentMode, CreateFunction, FunctionBody, Returned};
+use sql_syntax::plpgsql::program::Reading;
+use sql_syntax::words::FunctionLanguage;
+use sql_types::registry::Registry;
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{DataType, ObjectName};
 
 pub(super) async fn create(create: &CreateFunction, cx: &mut ExecContext<'_>) -> Result<()> {
@@ -123,7 +123,7 @@ pub(super) fn described(
     };
     if create.language == FunctionLanguage::Sql && matches!(returns.oid, Oid::TRIGGER | Oid::EVENT_TRIGGER) {
         let message =
-            format!("SQL functions cannot return type {}", crate::types::format_type(returns.oid, -1));
+            format!("SQL functions cannot return type {}", sql_types::types::format_type(returns.oid, -1));
         return Err(SqlError::new(SqlState::INVALID_FUNCTION_DEFINITION, message));
     }
     let body = if let FunctionBody::Quoted(text) = &create.body { &text[..] } else { "" };
@@ -153,7 +153,7 @@ pub(super) fn described(
 
 /// Rejects a body that cannot run, judging by its text.
 fn check_body(function: &FunctionDescriptor, cx: &mut ExecContext<'_>) -> Result<()> {
-    let program = crate::syntax::cancellable(|| program_of(function, Reading::ToCheck))?;
+    let program = sql_syntax::cancellable(|| program_of(function, Reading::ToCheck))?;
     let Some(setting) = extra_check(cx.info, "shadowed_variables") else { return Ok(()) };
     for name in &program.shadowing {
         let message = format!("variable \"{name}\" shadows a previously defined variable");

@@ -4,16 +4,17 @@
 
 mod targets;
 
+use sql_bind::bind::{system_column_number, system_column_type};
+use sql_catalog::catalog::{AclItem, CatalogSnapshot, Column, DefaultAcl, Descriptor};
+use sql_catalog::privilege::acl::{AclChange, Action, best_grantor, changed, default_list};
+use sql_catalog::privilege::{Object, default, member, object};
+use sql_runtime::access::ExecContext;
+use sql_runtime::access::large_object::store;
+use sql_syntax::access::{Grant, RoleName, Targets};
+use sql_syntax::words::{ObjectKind, Privileges};
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::{builtin, change, names, role};
-use crate::access::ExecContext;
-use crate::access::large_object::store;
-use crate::bind::{system_column_number, system_column_type};
-use crate::catalog::{AclItem, CatalogSnapshot, Column, DefaultAcl, Descriptor};
-use crate::privilege::acl::{AclChange, Action, best_grantor, changed, default_list};
-use crate::privilege::{Object, default, member, object};
-use crate::syntax::access::{Grant, RoleName, Targets};
-use crate::words::{ObjectKind, Privileges};
-use crate::{Oid, Result, SqlError, SqlState};
 
 pub(super) async fn objects(grant: &Grant, cx: &mut ExecContext<'_>) -> Result<&'static str> {
     let order = GrantRequest::new(grant, cx)?;

@@ -1,15 +1,16 @@
 //! Options for PostgreSQL's storage and replication, which change no result here. They are validated, stored, shown in the
 //! catalogs and dumped. Only a column's STORAGE has an effect: see `table::out_of_line`.
 
+use sql_bind::bind::Names;
+use sql_catalog::catalog::{Descriptor, IndexDescriptor, TableDescriptor};
+use sql_runtime::access::ExecContext;
+use sql_syntax::ddl::ColumnHint;
+use sql_syntax::words::ReplicaIdentity;
+use sql_system::pgcatalog::type_storage;
+use sql_types::{Result, SqlError, SqlState};
+
 use super::change;
 use super::column::no_column;
-use crate::access::ExecContext;
-use crate::bind::Names;
-use crate::catalog::{Descriptor, IndexDescriptor, TableDescriptor};
-use crate::pgcatalog::type_storage;
-use crate::syntax::ddl::ColumnHint;
-use crate::words::ReplicaIdentity;
-use crate::{Result, SqlError, SqlState};
 
 /// PostgreSQL's greatest statistics target.
 const MAX_STATISTICS: i64 = 10_000;

@@ -8,21 +8,21 @@ use super::names::{fold, made_up, parts, table};
 use super::stored::granted_text;
 use super::tablespace::assign;
 use super::{binding, change, dependency, online, rewrite, volatility};
-use crate::access::ExecContext;
-use crate::bind::{Names, PredicateKind, bind_stored_expr, bind_stored_predicate, output_type};
-use crate::catalog::{
+use sql_bind::bind::{Names, PredicateKind, bind_stored_expr, bind_stored_predicate, output_type};
+use sql_catalog::catalog::{
     AccessMethod, Column, Descriptor, IndexColumn, IndexDescriptor, TableDescriptor, stored_functions,
 };
-use crate::ir::{Expr as Bound, ExprKind};
-use crate::pgcatalog::{class_for, class_name};
-use crate::quote::quote_identifier;
-use crate::registry::{Registry, extension};
-use crate::syntax::keys::{index_option, unmarked};
-use crate::syntax::tablespace;
-use crate::table::stale_index::required_version;
-use crate::table::{can_store_included, is_collated, is_searchable};
-use crate::words::FamilyKind;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::ir::{Expr as Bound, ExprKind};
+use sql_plan::table::stale_index::required_version;
+use sql_plan::table::{can_store_included, is_collated, is_searchable};
+use sql_runtime::access::ExecContext;
+use sql_syntax::keys::{index_option, unmarked};
+use sql_syntax::tablespace;
+use sql_syntax::words::FamilyKind;
+use sql_system::pgcatalog::{class_for, class_name};
+use sql_types::quote::quote_identifier;
+use sql_types::registry::{Registry, extension};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{
     CreateIndex, Expr, Ident, IndexColumn as AstColumn, ObjectName, OrderBySort, Value, ValueWithSpan,
 };

@@ -12,9 +12,9 @@ pub(super) use inherited::InheritedColumns;
 use super::change;
 use super::names::{find, no_relation};
 use super::partition_tree::{self, unfit};
-use crate::access::ExecContext;
-use crate::catalog::{Descriptor, TableDescriptor};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::catalog::{Descriptor, TableDescriptor};
+use sql_runtime::access::ExecContext;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 
 /// A table that the role owns and that a new one names as its parent.

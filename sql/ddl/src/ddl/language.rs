@@ -1,12 +1,13 @@
 //! Languages: who may use them, and the extension `plpgsql`, which dumps of PostgreSQL 10 and older drop, create and comment.
 
+use sql_catalog::catalog::{BuiltinClass, BuiltinDescriptor, Descriptor, PLPGSQL_EXTENSION};
+use sql_catalog::privilege::builtin::require_builtin;
+use sql_runtime::access::ExecContext;
+use sql_syntax::words::{FunctionLanguage, Privileges};
+use sql_types::registry::extension::PLPGSQL;
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::{builtin, change};
-use crate::access::ExecContext;
-use crate::catalog::{BuiltinClass, BuiltinDescriptor, Descriptor, PLPGSQL_EXTENSION};
-use crate::privilege::builtin::require_builtin;
-use crate::registry::extension::PLPGSQL;
-use crate::words::{FunctionLanguage, Privileges};
-use crate::{Oid, Result, SqlError, SqlState};
 
 fn named(name: &str, cx: &ExecContext<'_>) -> Result<BuiltinDescriptor> {
     let missing = || SqlError::new(SqlState::UNDEFINED_OBJECT, format!("language \"{name}\" does not exist"));

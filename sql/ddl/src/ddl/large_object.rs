@@ -1,12 +1,12 @@
 //! Ownership, privileges and comments of large objects.
 
 use super::{owner, role};
-use crate::access::ExecContext;
-use crate::access::large_object::missing;
-use crate::access::large_object::store::{self, LargeObject};
-use crate::syntax::ddl::LargeObjectChange;
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError};
+use sql_runtime::access::ExecContext;
+use sql_runtime::access::large_object::missing;
+use sql_runtime::access::large_object::store::{self, LargeObject};
+use sql_syntax::ddl::LargeObjectChange;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError};
 use txn::{LockMode, ReadView};
 
 /// The large object with this OID, locked against concurrent changes of its owner.

@@ -6,18 +6,18 @@ use super::names::{find, made_up, no_relation, system_catalog};
 use super::stored::{for_children, spelling};
 use super::unique_key::primary_key;
 use super::{change, statistics};
-use crate::access::ExecContext;
-use crate::bind::Names;
-use crate::catalog::{
+use sql_bind::bind::Names;
+use sql_catalog::catalog::{
     Bindings, Column, ColumnHints, Descriptor, ExtendedStatistics, IndexColumn, IndexDescriptor, IndexState,
     SequenceDescriptor,
 };
-use crate::oid::derived;
-use crate::pgcatalog::type_storage;
-use crate::privilege::Object;
-use crate::syntax::ddl::LikePart;
-use crate::words::Privileges;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::privilege::Object;
+use sql_runtime::access::ExecContext;
+use sql_syntax::ddl::LikePart;
+use sql_syntax::words::Privileges;
+use sql_system::pgcatalog::type_storage;
+use sql_types::oid::derived;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{CheckConstraint, Ident, ObjectName, TableConstraint};
 
 /// A table of which more is copied once the new one is there.
@@ -75,7 +75,7 @@ pub(super) async fn columns(
         let text = if Bindings::of(&text).is_empty() { text } else { spelling(cx, table, &text) };
         definition.constraints.push(TableConstraint::Check(CheckConstraint {
             name: Some(Ident::with_quote('"', &check.name)),
-            expr: Box::new(crate::syntax::verbatim::printable_expression(&text)?),
+            expr: Box::new(sql_syntax::verbatim::printable_expression(&text)?),
             no_inherit: check.no_inherit,
             enforced: Some(!check.not_enforced),
         }));

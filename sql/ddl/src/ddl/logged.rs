@@ -1,9 +1,10 @@
 //! SET LOGGED and SET UNLOGGED. Both kinds are stored alike: only the catalog distinguishes them.
 
+use sql_catalog::catalog::{Descriptor, Persistence, SequenceDescriptor, TableDescriptor};
+use sql_runtime::access::ExecContext;
+use sql_types::{Result, SqlError, SqlState};
+
 use super::{change, partition_tree};
-use crate::access::ExecContext;
-use crate::catalog::{Descriptor, Persistence, SequenceDescriptor, TableDescriptor};
-use crate::{Result, SqlError, SqlState};
 
 /// A table takes its sequences along.
 pub(super) async fn table(cx: &mut ExecContext<'_>, mut table: TableDescriptor, logged: bool) -> Result<()> {

@@ -1,11 +1,12 @@
 //! Which store a table lies in: USING, `default_table_access_method` and SET ACCESS METHOD. The storage id says it, so the
 //! table's indexes lie there too, and new storage stays there.
 
+use sql_catalog::catalog::{Persistence, ShadowTableDescriptor, TableDescriptor};
+use sql_runtime::access::ExecContext;
+use sql_syntax::words::TableMethod;
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::{change, index, online, rewrite};
-use crate::access::ExecContext;
-use crate::catalog::{Persistence, ShadowTableDescriptor, TableDescriptor};
-use crate::words::TableMethod;
-use crate::{Oid, Result, SqlError, SqlState};
 
 /// That of a new table which has rows of its own. The setting is not for temporary ones.
 pub(super) fn of_new(

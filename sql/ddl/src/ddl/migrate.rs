@@ -15,10 +15,10 @@ pub(super) use rows::partition_of;
 use super::table::fresh_storage;
 use super::truncate::drop_storage;
 use super::{change, index};
-use crate::access::ExecContext;
-use crate::catalog::{CatalogSnapshot, Descriptor, TableDescriptor, storage_of};
-use crate::{Oid, Result};
 use futures::future::BoxFuture;
+use sql_catalog::catalog::{CatalogSnapshot, Descriptor, TableDescriptor, storage_of};
+use sql_runtime::access::ExecContext;
+use sql_types::{Oid, Result};
 
 /// Migrates a table; the number of its rows.
 pub fn migrate<'a>(table: Oid, cx: &'a mut ExecContext<'_>) -> BoxFuture<'a, Result<u64>> {

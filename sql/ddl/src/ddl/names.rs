@@ -1,13 +1,13 @@
 //! Names in DDL: folding, qualification, and names that PostgreSQL generates.
 
-use crate::access::ExecContext;
-use crate::catalog::{
+use sql_catalog::catalog::{
     CatalogSnapshot, Descriptor, FunctionDescriptor, MAX_NAME_LENGTH, TableDescriptor, made_up_names,
     virtual_named,
 };
-use crate::privilege::object::require_schema;
-use crate::words::Privileges;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::privilege::object::require_schema;
+use sql_runtime::access::ExecContext;
+use sql_syntax::words::Privileges;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Ident, ObjectName, ObjectNamePart};
 use std::sync::Arc;
 

@@ -2,16 +2,17 @@
 //! INDEX and REINDEX add the index as one that takes writes and serves no reads, and the job that fills it. ALTER TABLE adds a
 //! shadow table.
 
+use sql_catalog::catalog::{
+    Descriptor, IndexDescriptor, IndexState, Persistence, ShadowTableDescriptor, TableDescriptor,
+};
+use sql_runtime::access::{ExecContext, Steps, TableReader};
+use sql_state::shared::{JobKind, JobRecord};
+use sql_types::{Oid, Result};
+
 use super::change;
 use super::index::NewIndex;
 use super::names::made_up;
 use super::rewrite::codec;
-use crate::access::{ExecContext, Steps, TableReader};
-use crate::catalog::{
-    Descriptor, IndexDescriptor, IndexState, Persistence, ShadowTableDescriptor, TableDescriptor,
-};
-use crate::shared::{JobKind, JobRecord};
-use crate::{Oid, Result};
 
 /// Blocks of a table that is read at once while its writers wait: some milliseconds.
 const SHORT_BLOCKS: usize = 4;
@@ -47,7 +48,7 @@ pub(super) fn may_succeed(cx: &ExecContext<'_>, table: &TableDescriptor) -> bool
         && table.computed_columns().next().is_none()
         && table.parents().next().is_none()
         && !catalog.heads_partition_tree(table)
-        && !crate::bind::body::has_calling_check(catalog, table)
+        && !sql_bind::bind::body::has_calling_check(catalog, table)
         && catalog.indexes_of(table.oid).all(|i| i.exclusion.is_empty() && !i.deferral.is_deferrable())
 }
 
@@ -134,7 +135,7 @@ fn job_settings(cx: &ExecContext<'_>) -> Vec<(String, String)> {
         })
     };
     let chosen = cx.info.settings.all_chosen();
-    let needed = chosen.filter(|(name, _)| crate::settings::find(name).is_some() || is_named(name));
+    let needed = chosen.filter(|(name, _)| sql_catalog::settings::find(name).is_some() || is_named(name));
     needed.map(|(name, value)| (name.clone(), value.clone())).collect()
 }
 

@@ -4,16 +4,16 @@ use super::binding::{require_usage, resolve_type, usable_type};
 use super::dependency::Object;
 use super::names::{self, display, fold};
 use super::{builtin, change, drop, function, owner};
-use crate::access::ExecContext;
-use crate::bind::Names;
-use crate::catalog::{Descriptor, OperatorDescriptor};
-use crate::privilege::need::require_execute;
-use crate::registry::{ProcKind, Registry};
-use crate::syntax::ddl::{
+use sql_bind::bind::Names;
+use sql_catalog::catalog::{Descriptor, OperatorDescriptor};
+use sql_catalog::privilege::need::require_execute;
+use sql_runtime::access::ExecContext;
+use sql_syntax::ddl::{
     AlterAction, OperatorName, OperatorSignature, OperatorStatement, Parameters, RoutineName,
 };
-use crate::types::TypeLookup;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_types::registry::{ProcKind, Registry};
+use sql_types::types::TypeLookup;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{DataType, Ident, ObjectName};
 
 /// These imply MERGES.

@@ -11,15 +11,17 @@ use super::dependency::Object;
 use super::index::access_method;
 use super::names::{self, display, fold};
 use super::{change, drop, owner, role};
-use crate::access::ExecContext;
-use crate::bind::Names;
-use crate::catalog::builtin::{Row, all_rows};
-use crate::catalog::{AccessMethod, CatalogSnapshot, Descriptor, OperatorClass, OperatorFamilyDescriptor};
-use crate::functions::is_hashable;
-use crate::syntax::ddl::{AlterAction, ClassItem, CreateClass, FamilyAction, FamilyName};
-use crate::types::Datum;
-use crate::words::FamilyKind;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_bind::bind::Names;
+use sql_catalog::catalog::builtin::{Row, all_rows};
+use sql_catalog::catalog::{
+    AccessMethod, CatalogSnapshot, Descriptor, OperatorClass, OperatorFamilyDescriptor,
+};
+use sql_functions::is_hashable;
+use sql_runtime::access::ExecContext;
+use sql_syntax::ddl::{AlterAction, ClassItem, CreateClass, FamilyAction, FamilyName};
+use sql_syntax::words::FamilyKind;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 
 pub(super) async fn run(

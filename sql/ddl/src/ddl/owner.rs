@@ -1,20 +1,20 @@
 //! Ownership: ALTER … OWNER TO, REASSIGN OWNED, DROP OWNED, and what keeps a role from being dropped.
 
 use super::{change, dependency, drop, large_object, role};
-use crate::access::ExecContext;
-use crate::bind::Names;
-use crate::catalog::{
+use sql_bind::bind::Names;
+use sql_catalog::catalog::{
     AclItem, BuiltinClass, CatalogSnapshot, DefaultAcl, Descriptor, ExtendedStatistics, Policy,
     RoleDescriptor,
 };
-use crate::info::SessionInfo;
-use crate::privilege::acl::default_list;
-use crate::privilege::object::require_schema;
-use crate::privilege::{Object, default, member};
-use crate::syntax::access::RoleName;
-use crate::types::TypeLookup;
-use crate::words::Privileges;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::privilege::acl::default_list;
+use sql_catalog::privilege::object::require_schema;
+use sql_catalog::privilege::{Object, default, member};
+use sql_runtime::access::ExecContext;
+use sql_state::info::SessionInfo;
+use sql_syntax::access::RoleName;
+use sql_syntax::words::Privileges;
+use sql_types::types::TypeLookup;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 
 /// ALTER … OWNER TO of an object that nothing goes along with.

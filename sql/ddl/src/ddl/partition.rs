@@ -16,12 +16,12 @@ pub(super) use key::{is_in_key, read as read_key, reject_key_column};
 
 use super::partition_tree::{self, unfit};
 use super::{change, index, inherit, rewrite};
-use crate::access::{ExecContext, TableReader};
-use crate::catalog::{Partition, PartitionBound, TableDescriptor, schema_name};
-use crate::expr::EvalContext;
-use crate::syntax::ddl::ForValues;
-use crate::table::PartitionConstraint;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::catalog::{Partition, PartitionBound, TableDescriptor, schema_name};
+use sql_plan::expr::EvalContext;
+use sql_plan::table::PartitionConstraint;
+use sql_runtime::access::{ExecContext, TableReader};
+use sql_syntax::ddl::ForValues;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 
 /// Makes a new table, which has no columns yet, a partition; its parent.

@@ -3,10 +3,10 @@
 //! A table that joins or leaves never changes its parent's descriptor: see `change::note_children`.
 
 use super::{change, index};
-use crate::access::ExecContext;
-use crate::catalog::{Descriptor, Persistence, TableDescriptor};
-use crate::{Oid, Result, SqlError, SqlState};
 use rustc_hash::FxHashSet;
+use sql_catalog::catalog::{Descriptor, Persistence, TableDescriptor};
+use sql_runtime::access::ExecContext;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use txn::TableMode;
 
 /// The tables directly below one.

@@ -5,13 +5,13 @@ use super::names::{self, fold, table};
 use super::respell::with_fixed_meaning;
 use super::stored::named_by_oid;
 use super::{change, index, role};
-use crate::access::ExecContext;
-use crate::bind::{TextKind, bind_policy_shown, names_in_policy};
-use crate::catalog::{Descriptor, Policy, StoredRelation, TableDescriptor};
-use crate::syntax::access::RoleName;
-use crate::syntax::ddl::{CreatePolicy, PolicyTerms};
-use crate::words::PolicyCommand;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_bind::bind::{TextKind, bind_policy_shown, names_in_policy};
+use sql_catalog::catalog::{Descriptor, Policy, StoredRelation, TableDescriptor};
+use sql_runtime::access::ExecContext;
+use sql_syntax::access::RoleName;
+use sql_syntax::ddl::{CreatePolicy, PolicyTerms};
+use sql_syntax::words::PolicyCommand;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Expr, Ident, ObjectName};
 
 pub(super) async fn create(create: &CreatePolicy, cx: &mut ExecContext<'_>) -> Result<()> {

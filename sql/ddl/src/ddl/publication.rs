@@ -8,13 +8,13 @@ pub(super) use members::remove as remove_member;
 use super::names::{display, fold};
 use super::storage_parameter::invalid;
 use super::{change, role, schema};
-use crate::access::ExecContext;
-use crate::catalog::{CatalogSnapshot, Descriptor, PublicationDescriptor};
-use crate::privilege::Object;
-use crate::privilege::member::is_superuser;
-use crate::syntax::ddl::{AlterAction, CreatePublication, PublicationChange};
-use crate::words::{Privileges, TriggerEvent};
-use crate::{Result, SqlError, SqlState};
+use sql_catalog::catalog::{CatalogSnapshot, Descriptor, PublicationDescriptor};
+use sql_catalog::privilege::Object;
+use sql_catalog::privilege::member::is_superuser;
+use sql_runtime::access::ExecContext;
+use sql_syntax::ddl::{AlterAction, CreatePublication, PublicationChange};
+use sql_syntax::words::{Privileges, TriggerEvent};
+use sql_types::{Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 
 const ACTIONS: [(&str, TriggerEvent); 4] = [

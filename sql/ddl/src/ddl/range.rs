@@ -3,14 +3,14 @@
 use super::binding::{self, resolve_type};
 use super::names::{display, parts};
 use super::{function, temporary, types};
-use crate::access::ExecContext;
-use crate::bind::Names;
-use crate::catalog::{AccessMethod, FunctionArg, FunctionDescriptor, TypeDefinition, has_key};
-use crate::pgcatalog::class_for;
-use crate::registry::{RangeRow, Registry};
-use crate::syntax::ddl::Parameters;
-use crate::types::TypeRef;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_bind::bind::Names;
+use sql_catalog::catalog::{AccessMethod, FunctionArg, FunctionDescriptor, TypeDefinition, has_key};
+use sql_runtime::access::ExecContext;
+use sql_syntax::ddl::Parameters;
+use sql_system::pgcatalog::class_for;
+use sql_types::registry::{RangeRow, Registry};
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 
 const KNOWN: [&str; 6] =

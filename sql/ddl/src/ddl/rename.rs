@@ -1,14 +1,15 @@
 //! Renames. Dependents reference an object by OID or column number; only the expressions that a table keeps as text name its
 //! columns, and they are rewritten. Their other names have bindings.
 
+use sql_bind::bind::{bind_policy, bind_stored_expr};
+use sql_catalog::catalog::{Descriptor, IndexDescriptor, TableDescriptor};
+use sql_runtime::access::ExecContext;
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::partition_tree::{self, Inheritable, rejected};
 use super::renamed_type::may_contain_name;
 use super::stored::StoredText;
 use super::{change, check, column as columns, constraint as constraints, index};
-use crate::access::ExecContext;
-use crate::bind::{bind_policy, bind_stored_expr};
-use crate::catalog::{Descriptor, IndexDescriptor, TableDescriptor};
-use crate::{Oid, Result, SqlError, SqlState};
 
 /// How many of the expressions that tables keep do not bind. Those without one of a column's `names` are left out: a rename
 /// cannot affect them. A policy may read the column by a NATURAL JOIN.

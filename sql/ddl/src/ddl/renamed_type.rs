@@ -5,20 +5,20 @@
 
 use super::composite::holds;
 use super::respell::Edits;
-use crate::bind::{Mentions, TextKind, mentions, stored_mentions};
-use crate::catalog::store::encode;
-use crate::catalog::stored_text::may_have_row_literal;
-use crate::catalog::{
+use sql_bind::bind::{Mentions, TextKind, mentions, stored_mentions};
+use sql_catalog::catalog::store::encode;
+use sql_catalog::catalog::stored_text::may_have_row_literal;
+use sql_catalog::catalog::{
     Bindings, CatalogSnapshot, Column, Descriptor, EXTENSION_KEY, FunctionDescriptor, Partition,
     PartitionBound, RangeEdge, SCHEMA_KEY, StoredQuery, TableDescriptor, TypeDefinition, TypeDescriptor,
     domain_row, schema_name,
 };
-use crate::info::SessionInfo;
-use crate::oid::derived;
-use crate::registry::extension;
-use crate::syntax::lexer::tokens;
-use crate::types::{Datum, Io, TypeRef};
-use crate::{Oid, Result};
+use sql_state::info::SessionInfo;
+use sql_syntax::lexer::tokens;
+use sql_types::oid::derived;
+use sql_types::registry::extension;
+use sql_types::types::{Datum, Io, TypeRef};
+use sql_types::{Oid, Result};
 use sqlparser::tokenizer::Token;
 use std::cell::RefCell;
 use std::collections::BTreeSet;

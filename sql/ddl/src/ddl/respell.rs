@@ -1,15 +1,17 @@
 //! Fixes the meaning of a new definition: its names get bindings, and its dates and times a spelling that is the same to
 //! every session.
 
-use crate::access::ExecContext;
-use crate::bind::{Mentions, Names, TextKind, mentions, new_mentions, reject_role_literals, stored_mentions};
-use crate::catalog::{CatalogSnapshot, FunctionDescriptor, StoredQuery, schema_name};
-use crate::quote::{quote_identifier, quote_literal};
-use crate::registry::Registry;
-use crate::syntax::lexer::{end_of, offset_of, tokens};
-use crate::types::format::OutputFormat;
-use crate::types::{Io, TypeRef};
-use crate::{Oid, Result};
+use sql_bind::bind::{
+    Mentions, Names, TextKind, mentions, new_mentions, reject_role_literals, stored_mentions,
+};
+use sql_catalog::catalog::{CatalogSnapshot, FunctionDescriptor, StoredQuery, schema_name};
+use sql_runtime::access::ExecContext;
+use sql_syntax::lexer::{end_of, offset_of, tokens};
+use sql_types::quote::{quote_identifier, quote_literal};
+use sql_types::registry::Registry;
+use sql_types::types::format::OutputFormat;
+use sql_types::types::{Io, TypeRef};
+use sql_types::{Oid, Result};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 use std::collections::BTreeMap;
 use std::ops::Range;

@@ -23,10 +23,10 @@ mod texts;
 
 pub use source::database_scope;
 
-use crate::access::ExecContext;
-use crate::shared::backup_values::granted;
-use crate::syntax::backup::{Restore, Restored};
-use crate::{Result, SqlError, SqlState};
+use sql_runtime::access::ExecContext;
+use sql_state::shared::backup_values::granted;
+use sql_syntax::backup::{Restore, Restored};
+use sql_types::{Result, SqlError, SqlState};
 
 /// Its command tag.
 pub(super) async fn run(restore: &Restore, cx: &mut ExecContext<'_>) -> Result<&'static str> {

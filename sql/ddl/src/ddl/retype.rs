@@ -12,16 +12,16 @@ use super::volatility::stored_may_change;
 use super::{
     change, check, composite, exclusion, foreign_key, index, online, partition, rewrite, sequence, stored,
 };
-use crate::access::{ExecContext, Steps};
-use crate::bind::{Names, TextKind, bind_stored_expr, same_expr, stored_mentions};
-use crate::catalog::{Bindings, CheckConstraint, Descriptor, ShadowTableDescriptor, TableDescriptor};
-use crate::expr::compile;
-use crate::ir::Expr;
-use crate::plan::ColumnSource;
-use crate::syntax::ddl::{AlterAction, SequenceOption};
-use crate::table::{ShadowTable, TableCodec};
-use crate::types::TypeRef;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_bind::bind::{Names, TextKind, bind_stored_expr, same_expr, stored_mentions};
+use sql_catalog::catalog::{Bindings, CheckConstraint, Descriptor, ShadowTableDescriptor, TableDescriptor};
+use sql_catalog::ir::Expr;
+use sql_plan::expr::compile;
+use sql_plan::plan::ColumnSource;
+use sql_plan::table::{ShadowTable, TableCodec};
+use sql_runtime::access::{ExecContext, Steps};
+use sql_syntax::ddl::{AlterAction, SequenceOption};
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{DataType, ObjectName};
 
 /// Another type for one column: by the assignment cast, or by USING.
@@ -170,7 +170,7 @@ async fn alter_one(cx: &mut ExecContext<'_>, oid: Oid, changes: &[ColumnChange<'
     for Conversion { at, value, .. } in conversions {
         let value = match value {
             Ok(mut expr) => {
-                crate::bind::virtuals::expand_row(&mut expr, &old.table, cx.txn.catalog().snapshot())?;
+                sql_bind::bind::virtuals::expand_row(&mut expr, &old.table, cx.txn.catalog().snapshot())?;
                 let slot =
                     |number: i16| usize::try_from(number - 1).ok().filter(|slot| *slot < table.columns.len());
                 RowValue::from(ColumnSource::Expr(compile(&expr, &|c| slot(c.column))?))
@@ -233,7 +233,7 @@ fn convert(
     let at = position(table, name)?;
     let (from, to) =
         (table.columns[at].ty, binding::collated(cx, usable_type(cx, change.ty)?, change.collation)?);
-    composite::reject_member(catalog, name, to, crate::oid::derived::row_type(table.oid))?;
+    composite::reject_member(catalog, name, to, sql_types::oid::derived::row_type(table.oid))?;
     composite::reject_rewrite(catalog, table)?;
     reject_users(cx, table, at)?;
     exclusion::reject_rewrite(cx, table, at as i16 + 1, "type")?;
@@ -318,7 +318,7 @@ fn may_succeed(
     let catalog = cx.txn.catalog().snapshot();
     let is_bound = table.columns[at].identity.is_some()
         || !foreign_key::over(catalog, table.oid, at as i16 + 1).is_empty();
-    online::may_succeed(cx, table) && (is_wider || !is_bound) && !crate::bind::may_change(expr)
+    online::may_succeed(cx, table) && (is_wider || !is_bound) && !sql_bind::bind::may_change(expr)
 }
 
 /// Whether the job and every writer compute from `text` what this session computes from `expr`. They inline its functions
@@ -388,7 +388,7 @@ fn cannot_cast(
             .with_hint("You might need to add an explicit cast.");
     }
     let message = format!("column \"{column}\" cannot be cast automatically to type {ty}");
-    let quoted = crate::quote::quote_identifier(column);
+    let quoted = sql_types::quote::quote_identifier(column);
     let written = if to.typmod < 0 { ty } else { written.to_string().to_lowercase() };
     SqlError::new(SqlState::DATATYPE_MISMATCH, message)
         .with_hint(format!("You might need to specify \"USING {quoted}::{written}\"."))

@@ -3,13 +3,13 @@
 use super::change;
 use super::fill::Filler;
 use super::row_value::RowValue;
-use crate::access::out_of_line::move_out;
-use crate::access::{ExecContext, TableReader};
-use crate::catalog::{Descriptor, TableDescriptor};
-use crate::expr::{CallContext, EvalContext};
-use crate::table::{TableCodec, contains_nulls};
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError};
+use sql_catalog::catalog::{Descriptor, TableDescriptor};
+use sql_plan::expr::{CallContext, EvalContext};
+use sql_plan::table::{TableCodec, contains_nulls};
+use sql_runtime::access::out_of_line::move_out;
+use sql_runtime::access::{ExecContext, TableReader};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError};
 use std::collections::HashMap;
 use std::sync::Arc;
 

@@ -5,13 +5,14 @@
 pub(super) mod authority;
 pub(super) mod membership;
 
+use sql_catalog::catalog::{Descriptor, RoleDescriptor, is_md5_hash};
+use sql_catalog::privilege::member;
+use sql_runtime::access::ExecContext;
+use sql_syntax::access::{MembershipOptions, RoleName, RoleOption};
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::{change, names, owner};
-use crate::access::ExecContext;
-use crate::catalog::{Descriptor, RoleDescriptor, is_md5_hash};
-use crate::privilege::member;
-use crate::syntax::access::{MembershipOptions, RoleName, RoleOption};
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
 
 /// How a stored verifier begins; a password given in this form is stored as it is.
 const VERIFIER_PREFIX: &str = "SCRAM-SHA-256$";

@@ -1,15 +1,16 @@
 //! ALTER and DROP of functions and procedures.
 
+use sql_bind::bind::Names;
+use sql_catalog::catalog::{Descriptor, FunctionDescriptor};
+use sql_runtime::access::ExecContext;
+use sql_syntax::ddl::{AlterAction, RoutineAction, RoutineKind, RoutineName, RoutineOptions};
+use sql_types::registry::Registry;
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::binding::resolve_type;
 use super::dependency::{Object, required_by};
 use super::names::{display, fold, new_schema, parts, unless_missing};
 use super::{builtin, change, drop, extension, function, owner, setting};
-use crate::access::ExecContext;
-use crate::bind::Names;
-use crate::catalog::{Descriptor, FunctionDescriptor};
-use crate::registry::Registry;
-use crate::syntax::ddl::{AlterAction, RoutineAction, RoutineKind, RoutineName, RoutineOptions};
-use crate::{Oid, Result, SqlError, SqlState};
 
 pub(super) async fn alter(
     kind: RoutineKind,
@@ -119,7 +120,7 @@ fn reject_builtin(name: &RoutineName, cx: &ExecContext<'_>) -> Result<()> {
     let Some(row) = builtin::function(name, cx)? else { return Ok(()) };
     let cannot = format!("cannot drop function {}({}) because", row.name, shown(&row.args, cx));
     let code = SqlState::DEPENDENT_OBJECTS_STILL_EXIST;
-    Err(match crate::registry::extension::bringing(row.oid).map(|known| known.name) {
+    Err(match sql_types::registry::extension::bringing(row.oid).map(|known| known.name) {
         Some(extension) => SqlError::new(code, format!("{cannot} extension {extension} requires it"))
             .with_hint(format!("You can drop extension {extension} instead.")),
         None => SqlError::new(code, format!("{cannot} it is required by the database system")),

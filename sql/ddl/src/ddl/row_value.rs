@@ -2,17 +2,17 @@
 //! bodies are statements: then the value is that of a query, with the row's columns as parameters that it finds by name.
 
 use super::binding::with_binder;
-use crate::access::{ExecContext, run_inner};
-use crate::bind::{self, NamedParam, Names, ParamTypes};
-use crate::catalog::TableDescriptor;
-use crate::exec::write::source::column_value;
-use crate::expr::{Compiled, EvalContext, constrain};
-use crate::pgcatalog::expression::{StoredExprKind, Style, shown};
-use crate::plan::{ColumnSource, Plans};
-use crate::syntax::Fragment;
-use crate::types::{self, Coercion, Datum, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
 use smol_str::SmolStr;
+use sql_bind::bind::{self, NamedParam, Names, ParamTypes};
+use sql_catalog::catalog::TableDescriptor;
+use sql_exec::write::source::column_value;
+use sql_plan::expr::{Compiled, EvalContext, constrain};
+use sql_plan::plan::{ColumnSource, Plans};
+use sql_runtime::access::{ExecContext, run_inner};
+use sql_syntax::Fragment;
+use sql_system::pgcatalog::expression::{StoredExprKind, Style, shown};
+use sql_types::types::{self, Coercion, Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 
 pub(super) enum RowValue {
@@ -44,8 +44,8 @@ impl From<ColumnSource> for RowValue {
 }
 
 /// Compiles an expression over the stored columns of a row.
-pub(super) fn over_row(expr: &crate::ir::Expr) -> Result<Compiled> {
-    crate::expr::compile(expr, &|at| usize::try_from(at.column - 1).ok())
+pub(super) fn over_row(expr: &sql_catalog::ir::Expr) -> Result<Compiled> {
+    sql_plan::expr::compile(expr, &|at| usize::try_from(at.column - 1).ok())
 }
 
 /// The value of a text that was rejected because it runs statements; `None`: there is another fault in it.

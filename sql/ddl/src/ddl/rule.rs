@@ -4,12 +4,12 @@ use super::binding::with_binder;
 use super::dependency::kind_word;
 use super::names::{self, fold};
 use super::{change, respell, view};
-use crate::access::ExecContext;
-use crate::bind::bind_rule;
-use crate::catalog::{Descriptor, RuleDescriptor};
-use crate::syntax::ddl::{CreateRule, RuleName, RuleStatement};
-use crate::words::Fires;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_bind::bind::bind_rule;
+use sql_catalog::catalog::{Descriptor, RuleDescriptor};
+use sql_runtime::access::ExecContext;
+use sql_syntax::ddl::{CreateRule, RuleName, RuleStatement};
+use sql_syntax::words::Fires;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Ident, ObjectName};
 use std::sync::Arc;
 
@@ -32,7 +32,7 @@ async fn create(create: &CreateRule, cx: &mut ExecContext<'_>) -> Result<()> {
     if !is_temporary && queries.iter().any(|query| view::reads_temporary(cx, query)) {
         return Err(SqlError::not_built("a temporary table in the rule of a permanent relation"));
     }
-    queries.iter().try_for_each(|query| crate::bind::reject_role_literals(&query.types))?;
+    queries.iter().try_for_each(|query| sql_bind::bind::reject_role_literals(&query.types))?;
     queries.iter_mut().for_each(|query| respell::fix_times(cx, query, None));
     let (event, is_instead) = (create.event, create.is_instead);
     if let Some(old) = find(&relation, &name, cx).ok().filter(|_| create.or_replace) {

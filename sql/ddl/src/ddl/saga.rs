@@ -2,18 +2,18 @@
 
 use super::names::{self, display, parts};
 use super::{change, owner, schema};
-use crate::access::{ExecContext, run_inner};
-use crate::bind::ParamTypes;
-use crate::catalog::sagas::{SAGA_SCHEMA, no_saga};
-use crate::catalog::{Descriptor, SagaDescriptor};
-use crate::plan::Plans;
-use crate::privilege::object::require_schema;
-use crate::privilege::system::{self, Protected};
-use crate::syntax::ddl::{AlterAction, CreateSaga};
-use crate::types::Datum;
-use crate::words::Privileges;
-use crate::{Oid, Result, SqlError};
 use futures::future::BoxFuture;
+use sql_bind::bind::ParamTypes;
+use sql_catalog::catalog::sagas::{SAGA_SCHEMA, no_saga};
+use sql_catalog::catalog::{Descriptor, SagaDescriptor};
+use sql_catalog::privilege::object::require_schema;
+use sql_catalog::privilege::system::{self, Protected};
+use sql_plan::plan::Plans;
+use sql_runtime::access::{ExecContext, run_inner};
+use sql_syntax::ddl::{AlterAction, CreateSaga};
+use sql_syntax::words::Privileges;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError};
 use sqlparser::ast::ObjectName;
 use std::sync::Arc;
 

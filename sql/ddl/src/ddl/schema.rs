@@ -2,17 +2,17 @@
 
 use super::names::{fold, parts, schema_named};
 use super::{change, owner, role};
-use crate::access::ExecContext;
-use crate::catalog::{Descriptor, SchemaDescriptor, schema_name};
-use crate::info::{SecurityContext, SessionInfo};
-use crate::privilege::Object;
-use crate::syntax::access::RoleName;
-use crate::syntax::ddl::AlterAction;
-use crate::syntax::keys::unmarked;
-use crate::syntax::{Body, DdlStatement, Statement};
-use crate::words::Privileges;
-use crate::{Oid, Result, SqlError, SqlState};
 use futures::future::BoxFuture;
+use sql_catalog::catalog::{Descriptor, SchemaDescriptor, schema_name};
+use sql_catalog::privilege::Object;
+use sql_runtime::access::ExecContext;
+use sql_state::info::{SecurityContext, SessionInfo};
+use sql_syntax::access::RoleName;
+use sql_syntax::ddl::AlterAction;
+use sql_syntax::keys::unmarked;
+use sql_syntax::words::Privileges;
+use sql_syntax::{Body, DdlStatement, Statement};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Ident, ObjectName, SchemaName, Statement as Ast};
 use std::sync::Arc;
 

@@ -3,11 +3,11 @@
 use super::binding::resolve_type;
 use super::names::{self, parts};
 use super::{change, temporary};
-use crate::access::ExecContext;
-use crate::catalog::sequences::{Given, Purpose, bounds, invalid, type_bounds};
-use crate::catalog::{Descriptor, SequenceDescriptor, SequencePosition};
-use crate::syntax::ddl::SequenceOption;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::catalog::sequences::{Given, Purpose, bounds, invalid, type_bounds};
+use sql_catalog::catalog::{Descriptor, SequenceDescriptor, SequencePosition};
+use sql_runtime::access::ExecContext;
+use sql_syntax::ddl::SequenceOption;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Expr, ObjectName, SequenceOptions, UnaryOperator, Value};
 
 const OTHER_SCHEMA: &str = "sequence must be in same schema as table it is linked to";

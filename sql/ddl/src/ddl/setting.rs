@@ -1,16 +1,17 @@
 //! ALTER ROLE … SET and ALTER DATABASE … SET: the defaults of new sessions. Sessions apply them without rechecking the
 //! privileges of the role that set them, so those are checked here. A function's SET clause is stored likewise.
 
+use sql_catalog::catalog::{Descriptor, RoleDescriptor};
+use sql_catalog::settings::{self, SettingSource, Settings, find, unknown};
+use sql_runtime::access::ExecContext;
+use sql_state::info::role::{NONE, may_authorize, may_become};
+use sql_syntax::access::{RoleName, SettingOwner};
+use sql_syntax::ddl::SettingClause;
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::role::authority::may_configure;
 use super::role::{by_oid, denied, reject_reserved_change, reject_superuser, resolve};
 use super::{change, names};
-use crate::access::ExecContext;
-use crate::catalog::{Descriptor, RoleDescriptor};
-use crate::info::role::{NONE, may_authorize, may_become};
-use crate::settings::{self, SettingSource, Settings, find, unknown};
-use crate::syntax::access::{RoleName, SettingOwner};
-use crate::syntax::ddl::SettingClause;
-use crate::{Oid, Result, SqlError, SqlState};
 
 pub(super) async fn keep(
     of: &SettingOwner,

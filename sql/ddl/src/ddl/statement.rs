@@ -10,14 +10,14 @@ use super::{
     range, restore, routine, rule, saga, schema, sequence, setting, statistics, table, tablespace,
     text_search, trigger, truncate, view,
 };
-use crate::access::{ExecContext, Steps};
-use crate::plan::DdlPlan;
-use crate::syntax::access::AccessStatement;
-use crate::syntax::ddl::{AlterAction, ObjectKind};
-use crate::syntax::{Body, DdlStatement, Statement};
-use crate::types::Datum;
-use crate::{Result, SqlError};
 use futures::future::BoxFuture;
+use sql_plan::plan::DdlPlan;
+use sql_runtime::access::{ExecContext, Steps};
+use sql_syntax::access::AccessStatement;
+use sql_syntax::ddl::{AlterAction, ObjectKind};
+use sql_syntax::{Body, DdlStatement, Statement};
+use sql_types::types::Datum;
+use sql_types::{Result, SqlError};
 use sqlparser::ast::{ObjectName, Statement as Ast};
 use std::pin::Pin;
 

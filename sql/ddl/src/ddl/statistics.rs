@@ -3,11 +3,11 @@
 use super::names::{display, fold, missing, new_schema, parts, path, schema_named, table, target};
 use super::stored::{StoredText, granted_text};
 use super::{change, index, owner, role};
-use crate::access::ExecContext;
-use crate::bind::bind_stored_expr;
-use crate::catalog::{Descriptor, ExtendedStatistics, TableDescriptor, made_up_names, schema_name};
-use crate::syntax::ddl::{CreateStatistics, StatisticsChange};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_bind::bind::bind_stored_expr;
+use sql_catalog::catalog::{Descriptor, ExtendedStatistics, TableDescriptor, made_up_names, schema_name};
+use sql_runtime::access::ExecContext;
+use sql_syntax::ddl::{CreateStatistics, StatisticsChange};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Expr, Ident, ObjectName};
 
 /// Kinds by name, and the letters of `pg_statistic_ext`.

@@ -1,8 +1,9 @@
 //! The values of the storage parameters of tables, indexes and tablespaces. Most have no effect here, but PostgreSQL would not
 //! restore a dump with a value that it rejects.
 
-use crate::catalog::placement::{self, REPLICAS};
-use crate::{Result, SqlError, SqlState, settings};
+use sql_catalog::catalog::placement::{self, REPLICAS};
+use sql_catalog::settings;
+use sql_types::{Result, SqlError, SqlState};
 
 pub(super) fn check_values(options: &[(String, String)]) -> Result<()> {
     for (at, (name, value)) in options.iter().enumerate() {

@@ -4,22 +4,23 @@
 use super::binding::{ExprSite, bind_default, check_place, with_binder};
 use super::respell::with_fixed_meaning;
 use super::{change, index};
-use crate::access::ExecContext;
-use crate::bind::{
+use sql_bind::bind::{
     Names, TextKind, bind_expr_text, bind_stored_expr, functions_called, mentions, new_mentions,
     stored_mentions,
 };
-use crate::catalog::stored_text::{nextval_text, stored_functions};
-use crate::catalog::{
+use sql_catalog::catalog::stored_text::{nextval_text, stored_functions};
+use sql_catalog::catalog::{
     Bindings, CatalogSnapshot, Descriptor, NEXTVAL, StoredRelation, TableDescriptor, function_oid_name,
 };
-use crate::expr::{EvalContext, compile};
-use crate::ir::{Expr, ExprKind};
-use crate::pgcatalog::expression::{StoredExprKind, Style, shown};
-use crate::quote::quote_identifier;
-use crate::types::{Datum, TypeRef};
-use crate::words::Privileges;
-use crate::{Oid, Result, SqlError, SqlState, privilege};
+use sql_catalog::ir::{Expr, ExprKind};
+use sql_catalog::privilege;
+use sql_plan::expr::{EvalContext, compile};
+use sql_runtime::access::ExecContext;
+use sql_syntax::words::Privileges;
+use sql_system::pgcatalog::expression::{StoredExprKind, Style, shown};
+use sql_types::quote::quote_identifier;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Deref;
 

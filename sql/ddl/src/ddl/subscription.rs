@@ -7,17 +7,15 @@ mod tables;
 
 use super::names::{display, fold};
 use super::{change, role};
-use crate::access::ExecContext;
-use crate::access::subscription::progress::{self, Progress};
-use crate::access::subscription::{Publisher, workers};
-use crate::catalog::{Descriptor, SubscriptionDescriptor};
-use crate::node::{ConnectionMode, SqlNode};
-use crate::privilege::member::is_superuser;
-use crate::shared::Signal;
-use crate::syntax::ddl::{
-    AlterAction, CreateSubscription, Parameters, PublicationsChange, SubscriptionChange,
-};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::catalog::{Descriptor, SubscriptionDescriptor};
+use sql_catalog::privilege::member::is_superuser;
+use sql_runtime::access::ExecContext;
+use sql_runtime::access::subscription::progress::{self, Progress};
+use sql_runtime::access::subscription::{Publisher, workers};
+use sql_runtime::node::{ConnectionMode, SqlNode};
+use sql_state::shared::Signal;
+use sql_syntax::ddl::{AlterAction, CreateSubscription, Parameters, PublicationsChange, SubscriptionChange};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 use txn::LockMode;
 
@@ -50,7 +48,7 @@ pub(super) async fn create(create: &CreateSubscription, cx: &mut ExecContext<'_>
     };
     options::set(&mut new, &create.options)?;
     options::change_publications(&mut new, PublicationsChange::Set, &create.publications)?;
-    cx.node.options.requirements.require(&crate::catalog::feature::SUBSCRIPTIONS)?;
+    cx.node.options.requirements.require(&sql_catalog::catalog::feature::SUBSCRIPTIONS)?;
     change::create(cx, Descriptor::Subscription(new.clone())).await?;
     progress::put(cx, new.oid, &Progress::default())?;
     if !start.connects {

@@ -5,16 +5,16 @@ use super::inherit::{self, InheritedColumns};
 use super::names::fold;
 use super::tablespace::assign;
 use super::{change, check, constraint, index, like, method, partition, temporary, typed};
-use crate::access::ExecContext;
-use crate::catalog::keys::storage_span;
-use crate::catalog::placement::REPLICAS;
-use crate::catalog::store::unfinished_key;
-use crate::catalog::{Descriptor, Persistence, RowLayout, TableDescriptor};
-use crate::syntax::ddl::{CreateTable, TableElement, TableOrigin};
-use crate::syntax::lexer::offset_of;
-use crate::table::Partitions;
-use crate::words::TableMethod;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::catalog::keys::storage_span;
+use sql_catalog::catalog::placement::REPLICAS;
+use sql_catalog::catalog::store::unfinished_key;
+use sql_catalog::catalog::{Descriptor, Persistence, RowLayout, TableDescriptor};
+use sql_plan::table::Partitions;
+use sql_runtime::access::ExecContext;
+use sql_syntax::ddl::{CreateTable, TableElement, TableOrigin};
+use sql_syntax::lexer::offset_of;
+use sql_syntax::words::TableMethod;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{ColumnDef, ColumnOption, TableConstraint};
 use txn::NewStorage;
 
@@ -223,7 +223,7 @@ pub(super) fn check_options(options: &[(String, String)]) -> Result<()> {
             || name.starts_with("autovacuum_")
     };
     for (name, value) in options {
-        if !heap(name) && name != REPLICAS && !crate::table::ColumnarFormat::takes(name, value)? {
+        if !heap(name) && name != REPLICAS && !sql_plan::table::ColumnarFormat::takes(name, value)? {
             let message = format!("unrecognized parameter \"{name}\"");
             return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
         }
@@ -233,7 +233,7 @@ pub(super) fn check_options(options: &[(String, String)]) -> Result<()> {
 
 /// Makes the row layout of the columns as they are now the newest one.
 pub(super) fn set_layout(table: &mut TableDescriptor) {
-    let columns = crate::table::layout_columns(table);
+    let columns = sql_plan::table::layout_columns(table);
     if table.layouts.last().is_some_and(|l| l.columns == columns) {
         return;
     }

@@ -12,12 +12,12 @@ pub(super) mod regions;
 use super::hint::{reset_options, set_options};
 use super::names::{self, fold, parts};
 use super::{change, owner, role};
-use crate::access::ExecContext;
-use crate::catalog::{Descriptor, TablespaceDescriptor, no_tablespace};
-use crate::privilege::object::denied;
-use crate::syntax::ddl::{AlterAction, CreateTablespace};
-use crate::words::ObjectKind;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::catalog::{Descriptor, TablespaceDescriptor, no_tablespace};
+use sql_catalog::privilege::object::denied;
+use sql_runtime::access::ExecContext;
+use sql_syntax::ddl::{AlterAction, CreateTablespace};
+use sql_syntax::words::ObjectKind;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 
 pub(super) async fn create(create: &CreateTablespace, cx: &mut ExecContext<'_>) -> Result<()> {

@@ -1,14 +1,15 @@
 //! CREATE DATABASE … TEMPLATE: what is in one database, recreated in another. The objects keep their OIDs, as in PostgreSQL:
 //! texts and descriptors name each other by them.
 
+use sql_catalog::catalog::{CatalogSnapshot, DatabaseDescriptor, Descriptor};
+use sql_catalog::privilege::member::has_privileges_of;
+use sql_runtime::access::ExecContext;
+use sql_runtime::access::large_object::store::spans as large_objects;
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::duplicate::{add_elsewhere, copy_rows, copy_span, count_from, empty_catalog, lasting};
 use super::table::fresh_storage;
 use super::tablespace::regions;
-use crate::access::ExecContext;
-use crate::access::large_object::store::spans as large_objects;
-use crate::catalog::{CatalogSnapshot, DatabaseDescriptor, Descriptor};
-use crate::privilege::member::has_privileges_of;
-use crate::{Oid, Result, SqlError, SqlState};
 
 /// Resolves a template database; copying it requires ownership.
 pub(super) fn named(name: &str, cx: &ExecContext<'_>) -> Result<DatabaseDescriptor> {

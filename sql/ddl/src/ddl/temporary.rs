@@ -3,14 +3,14 @@
 
 use super::names::{parts, qualified, target as permanent_target};
 use super::{change, dependency};
-use crate::access::ExecContext;
-use crate::bind::Names;
-use crate::catalog::store::descriptor_key;
-use crate::catalog::{Descriptor, SchemaDescriptor};
-use crate::privilege::Object;
-use crate::words::{OnCommit, Privileges};
-use crate::{Oid, Result, SqlError, SqlState};
 use futures::future::BoxFuture;
+use sql_bind::bind::Names;
+use sql_catalog::catalog::store::descriptor_key;
+use sql_catalog::catalog::{Descriptor, SchemaDescriptor};
+use sql_catalog::privilege::Object;
+use sql_runtime::access::ExecContext;
+use sql_syntax::words::{OnCommit, Privileges};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 use txn::LockMode;
 

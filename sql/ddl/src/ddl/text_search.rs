@@ -4,16 +4,16 @@ mod options;
 
 use super::names::{self, fold, parts};
 use super::{change, drop, owner};
-use crate::access::ExecContext;
-use crate::bind::Names;
-use crate::catalog::{
+use sql_bind::bind::Names;
+use sql_catalog::catalog::{
     CatalogSnapshot, Descriptor, TextSearchConfiguration, TextSearchDictionary, TextSearchKind as Kind,
     builtin,
 };
-use crate::pgcatalog::token_type;
-use crate::syntax::ddl::{AlterAction, CreateTextSearch, MappingChange, ObjectKind};
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_runtime::access::ExecContext;
+use sql_syntax::ddl::{AlterAction, CreateTextSearch, MappingChange, ObjectKind};
+use sql_system::pgcatalog::token_type;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -7,15 +7,17 @@ use super::binding::with_binder;
 use super::names::{self, display, fold};
 use super::stored::stored_trigger_when;
 use super::{builtin, change, function};
-use crate::access::ExecContext;
-use crate::catalog::{CatalogSnapshot, TableDescriptor, Trigger, TriggerConstraint};
-use crate::exec::write::builtin_trigger;
-use crate::ir::{ExprKind, FromIndex};
-use crate::plan::trigger_condition;
-use crate::privilege::need::require_execute;
-use crate::syntax::ddl::{CreateTrigger, RoutineName};
-use crate::words::{Fires, Privileges, TriggerEvent, TriggerTiming};
-use crate::{Oid, Result, SqlError, SqlState, bind, privilege, syntax};
+use sql_bind::bind;
+use sql_catalog::catalog::{CatalogSnapshot, TableDescriptor, Trigger, TriggerConstraint};
+use sql_catalog::ir::{ExprKind, FromIndex};
+use sql_catalog::privilege;
+use sql_catalog::privilege::need::require_execute;
+use sql_exec::write::builtin_trigger;
+use sql_plan::plan::trigger_condition;
+use sql_runtime::access::ExecContext;
+use sql_syntax::ddl::{CreateTrigger, RoutineName};
+use sql_syntax::words::{Fires, Privileges, TriggerEvent, TriggerTiming};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Expr, Ident, ObjectName};
 use txn::TableMode;
 
@@ -68,7 +70,7 @@ pub(super) async fn create(create: &CreateTrigger, cx: &mut ExecContext<'_>) -> 
         let catalog = cx.txn.catalog().snapshot();
         let check = |text: &str, tree: &Expr| check_condition(&trigger, &table, (text, tree), catalog, role);
         // Only what was written has places in the statement.
-        syntax::with_expression(stored_text, |tree| check(stored_text, tree)).map_err(
+        sql_syntax::with_expression(stored_text, |tree| check(stored_text, tree)).map_err(
             |fault| match check("", written) {
                 Err(placed) if placed.code() == fault.code() => placed,
                 _ => fault.unplaced(),

@@ -2,14 +2,14 @@
 
 use super::tablespace::regions;
 use super::{change, index, names, partition_tree, table};
-use crate::access::ExecContext;
-use crate::catalog::{Descriptor, SequencePosition, TableDescriptor};
-use crate::exec::write::trigger;
-use crate::privilege::Object;
-use crate::words::{Privileges, TriggerTiming};
-use crate::{Oid, Result, SqlError, SqlState};
 use futures::future::BoxFuture;
 use rustc_hash::FxHashSet;
+use sql_catalog::catalog::{Descriptor, SequencePosition, TableDescriptor};
+use sql_catalog::privilege::Object;
+use sql_exec::write::trigger;
+use sql_runtime::access::ExecContext;
+use sql_syntax::words::{Privileges, TriggerTiming};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{CascadeOption, Truncate, TruncateIdentityOption};
 use storage::engine::Span;
 
@@ -65,7 +65,7 @@ async fn empty_all(
         trigger::truncated(*table, TriggerTiming::Before, cx).await?;
     }
     let restart_identity = matches!(identity, Some(TruncateIdentityOption::Restart));
-    crate::capture::log_truncate(cx, &all.in_order, cascade, restart_identity)?;
+    sql_runtime::capture::log_truncate(cx, &all.in_order, cascade, restart_identity)?;
     regions::defer(cx);
     let emptied = async {
         for table in &all.in_order {
@@ -174,7 +174,7 @@ async fn restart_sequences(cx: &mut ExecContext<'_>, tables: &FxHashSet<Oid>) ->
 /// Gives up storage that nothing refers to once this transaction commits. Snapshots taken before may
 /// still read it, so the keys themselves stay until garbage collection of abandoned storage.
 pub(super) async fn drop_storage(cx: &mut ExecContext<'_>, span: Span) -> Result<()> {
-    let key = crate::catalog::store::abandoned_key(&span);
+    let key = sql_catalog::catalog::store::abandoned_key(&span);
     cx.txn.write(cx.node, "DROP")?.put(key.into(), span.hi.into());
     Ok(())
 }

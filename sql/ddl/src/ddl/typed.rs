@@ -3,11 +3,11 @@
 use super::binding::require_usage;
 use super::names::display;
 use super::{alter, change, column, partition_tree, types};
-use crate::access::{ExecContext, Steps};
-use crate::catalog::{Column, CompositeDescriptor, Descriptor, TableDescriptor};
-use crate::oid::derived::row_type;
-use crate::syntax::ddl::AlterAction;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::catalog::{Column, CompositeDescriptor, Descriptor, TableDescriptor};
+use sql_runtime::access::{ExecContext, Steps};
+use sql_syntax::ddl::AlterAction;
+use sql_types::oid::derived::row_type;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 
 /// Gives a new table the columns of CREATE TABLE … OF.

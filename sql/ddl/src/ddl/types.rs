@@ -1,20 +1,21 @@
 //! CREATE and ALTER TYPE and DOMAIN; `composite` has the types of several fields.
 
+use sql_catalog::catalog::{
+    CheckConstraint, Column, Descriptor, Domain, TableDescriptor, TypeDefinition, TypeDescriptor, domain_row,
+};
+use sql_plan::expr::EvalContext;
+use sql_runtime::access::{ExecContext, TableReader};
+use sql_syntax::ddl::{AlterAction, CreateDomain, ObjectKind, ValuePlace};
+use sql_types::types::EnumValue;
+
 use super::names::{display, fold, missing, new_schema, parts, path, usable_schema};
 use super::stored::{granted_text, stored_value_text};
 use super::{change, composite, drop, owner, rewrite, temporary, volatility};
-use crate::access::{ExecContext, TableReader};
-use crate::catalog::{
-    CheckConstraint, Column, Descriptor, Domain, TableDescriptor, TypeDefinition, TypeDescriptor, domain_row,
-};
-use crate::expr::EvalContext;
-use crate::syntax::ddl::{AlterAction, CreateDomain, ObjectKind, ValuePlace};
-use crate::types::EnumValue;
 
 use super::binding::{self, bind_default, usable_type};
-use crate::bind::Names;
-use crate::registry::extension;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_bind::bind::Names;
+use sql_types::registry::extension;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Expr, Ident, ObjectName, TableConstraint};
 use std::sync::Arc;
 
@@ -102,7 +103,7 @@ async fn new_check(
     expr: &Expr,
 ) -> Result<CheckConstraint> {
     let text = granted_text(cx, expr.to_string(), Some(&domain_row(domain.base)))?;
-    crate::expr::bind_domain_check(cx.txn.catalog().snapshot(), domain.base, &text)?;
+    sql_plan::expr::bind_domain_check(cx.txn.catalog().snapshot(), domain.base, &text)?;
     let taken = |name: &str| {
         domain.checks.iter().any(|check| check.name == name) || domain.not_null_name.as_deref() == Some(name)
     };
@@ -402,7 +403,7 @@ async fn check_rows(
     let check = match check {
         Some(check) => {
             binding::check_constants(cx, &check.expr, Some(&domain_row(domain.base)))?;
-            Some(crate::expr::bind_domain_check(cx.txn.catalog().snapshot(), domain.base, &check.expr)?)
+            Some(sql_plan::expr::bind_domain_check(cx.txn.catalog().snapshot(), domain.base, &check.expr)?)
         }
         None => None,
     };

@@ -5,12 +5,12 @@ use super::index::{self, NewIndex, current, generated_name, included, partitione
 use super::names::fold;
 use super::tablespace::assign;
 use super::{change, constraint, drop, foreign_key, rewrite, table as tables};
-use crate::access::ExecContext;
-use crate::catalog::{AccessMethod, Descriptor, IndexColumn, IndexDescriptor, TableDescriptor};
-use crate::syntax::keys::is_temporal;
-use crate::syntax::tablespace::of_key;
-use crate::table::InexactKey;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::catalog::{AccessMethod, Descriptor, IndexColumn, IndexDescriptor, TableDescriptor};
+use sql_plan::table::InexactKey;
+use sql_runtime::access::ExecContext;
+use sql_syntax::keys::is_temporal;
+use sql_syntax::tablespace::of_key;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{
     ConstraintUsingIndex, Expr, Ident, IndexColumn as AstColumn, NullsDistinctOption, PrimaryKeyConstraint,
     TableConstraint, UniqueConstraint,

@@ -3,16 +3,17 @@
 use super::binding::{require_usage, with_binder};
 use super::names::fold;
 use super::{change, composite, respell, stored, temporary};
-use crate::access::ExecContext;
-use crate::bind::{Layer, Names, bind_stored, bind_unread};
-use crate::catalog::{Column, Descriptor, StoredQuery, ViewDescriptor};
-use crate::ir::Query;
-use crate::oid::derived::row_type;
-use crate::pgcatalog::bound_view;
-use crate::syntax::Statement;
-use crate::syntax::ddl::CreateView;
-use crate::types::TypeRef;
-use crate::{Oid, Result, SqlError, SqlState, settings};
+use sql_bind::bind::{Layer, Names, bind_stored, bind_unread};
+use sql_catalog::catalog::{Column, Descriptor, StoredQuery, ViewDescriptor};
+use sql_catalog::ir::Query;
+use sql_catalog::settings;
+use sql_runtime::access::ExecContext;
+use sql_syntax::Statement;
+use sql_syntax::ddl::CreateView;
+use sql_system::pgcatalog::bound_view;
+use sql_types::oid::derived::row_type;
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Expr, Ident};
 
 pub(super) async fn create(create: &CreateView, cx: &mut ExecContext<'_>) -> Result<()> {
@@ -140,7 +141,7 @@ pub(super) fn unread(cx: &ExecContext<'_>, query: &Statement) -> Result<(Query, 
 }
 
 pub(super) fn for_view(cx: &ExecContext<'_>, bound: (Query, StoredQuery)) -> Result<(Query, StoredQuery)> {
-    crate::bind::reject_role_literals(&bound.1.types)?;
+    sql_bind::bind::reject_role_literals(&bound.1.types)?;
     for_storage(cx, bound)
 }
 
@@ -148,12 +149,15 @@ pub(super) fn for_storage(
     cx: &ExecContext<'_>,
     (query, mut stored): (Query, StoredQuery),
 ) -> Result<(Query, StoredQuery)> {
-    if query.ctes.iter().any(|cte| matches!(cte.body, crate::ir::CteBody::Modify(_))) {
+    if query.ctes.iter().any(|cte| matches!(cte.body, sql_catalog::ir::CteBody::Modify(_))) {
         let message = "views must not contain data-modifying statements in WITH";
         return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
     }
     for target in &query.targets {
-        require_usage(cx, crate::bind::declared_type(&query, &target.expr, cx.txn.catalog().snapshot()).oid)?;
+        require_usage(
+            cx,
+            sql_bind::bind::declared_type(&query, &target.expr, cx.txn.catalog().snapshot()).oid,
+        )?;
     }
     respell::fix_times(cx, &mut stored, None);
     Ok((query, stored))
@@ -184,15 +188,15 @@ pub(super) fn columns(
             let message = format!("column \"{name}\" specified more than once");
             return Err(SqlError::new(SqlState::DUPLICATE_COLUMN, message));
         }
-        if !crate::table::storable(target.expr.ty.oid) {
-            let ty = crate::types::format_type(target.expr.ty.oid, -1);
+        if !sql_plan::table::storable(target.expr.ty.oid) {
+            let ty = sql_types::types::format_type(target.expr.ty.oid, -1);
             let message = format!("column \"{name}\" has pseudo-type {ty}");
             return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message));
         }
         columns.push(Column::new(
             at as i16 + 1,
             name,
-            crate::bind::declared_type(query, &target.expr, cx.txn.catalog().snapshot()),
+            sql_bind::bind::declared_type(query, &target.expr, cx.txn.catalog().snapshot()),
         ));
     }
     Ok(columns)

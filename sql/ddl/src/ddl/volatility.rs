@@ -1,13 +1,14 @@
 //! Indexes and generated columns need expressions that always have the same value for the same row.
 
+use sql_bind::bind::{bind_stored_shown, bind_with_calls, changes, may_change, text_cast_types};
+use sql_catalog::catalog::{CatalogSnapshot, Descriptor, ExpressionOwner, TableDescriptor};
+use sql_catalog::ir::Expr;
+use sql_runtime::access::ExecContext;
+use sql_types::registry::{Registry, Volatility};
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::binding::with_binder;
 use super::composite::holds;
-use crate::access::ExecContext;
-use crate::bind::{bind_stored_shown, bind_with_calls, changes, may_change, text_cast_types};
-use crate::catalog::{CatalogSnapshot, Descriptor, ExpressionOwner, TableDescriptor};
-use crate::ir::Expr;
-use crate::registry::{Registry, Volatility};
-use crate::{Oid, Result, SqlError, SqlState};
 
 /// As `may_change`, for an expression that is stored as `text`. A user-defined function's declared volatility takes precedence
 /// over its body.

@@ -3,11 +3,12 @@
 use super::backfill::{self, Bulk, Step};
 use super::publish::{give_up, publish};
 use super::{ended_by, is_stop};
-use crate::cancel::CancelToken;
-use crate::node::SqlNode;
-use crate::shared::jobs::{Job, JobRequest, Phase};
-use crate::shared::{JobKind, JobRecord, JobState};
-use crate::{Result, SqlError, SqlState, txn_error};
+use sql_catalog::cancel::CancelToken;
+use sql_catalog::txn_error;
+use sql_runtime::node::SqlNode;
+use sql_state::shared::jobs::{Job, JobRequest, Phase};
+use sql_state::shared::{JobKind, JobRecord, JobState};
+use sql_types::{Result, SqlError, SqlState};
 use std::future::poll_fn;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

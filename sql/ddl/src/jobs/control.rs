@@ -1,11 +1,11 @@
 //! `pg_pause_job`, `pg_resume_job` and `pg_cancel_job`, for schema changes and for schedules of backups.
 
-use crate::access::ExecContext;
-use crate::privilege::member::has_privileges_of;
-use crate::shared::backups::ScheduleAction;
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState};
 use futures::future::BoxFuture;
+use sql_catalog::privilege::member::has_privileges_of;
+use sql_runtime::access::ExecContext;
+use sql_state::shared::backups::ScheduleAction;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
 
 /// Returns whether the job received the request. A schema change acts on it after its next block of rows.
 pub fn control<'a>(

@@ -2,16 +2,17 @@
 
 use super::build::{begin, dropped, table_of};
 use super::{shadow_table, unless_conflict};
-use crate::cancel::CancelToken;
-use crate::catalog::keys::index_prefixes;
-use crate::catalog::store::{abandoned_key, decode, descriptor_key, encode, job_key, name_key};
-use crate::catalog::{
+use sql_catalog::cancel::CancelToken;
+use sql_catalog::catalog::keys::index_prefixes;
+use sql_catalog::catalog::store::{abandoned_key, decode, descriptor_key, encode, job_key, name_key};
+use sql_catalog::catalog::{
     Change, Descriptor, IndexDescriptor, IndexState, SequenceDescriptor, retyped_sequence, storage_of,
 };
-use crate::node::SqlNode;
-use crate::shared::jobs::Job;
-use crate::shared::{JobKind, JobRecord, JobState};
-use crate::{Oid, Result, SqlError, SqlState, txn_error};
+use sql_catalog::txn_error;
+use sql_runtime::node::SqlNode;
+use sql_state::shared::jobs::Job;
+use sql_state::shared::{JobKind, JobRecord, JobState};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 use std::time::Duration;
 use storage::engine::Span;

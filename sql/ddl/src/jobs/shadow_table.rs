@@ -1,13 +1,14 @@
 //! Rows that a shadow table cannot have.
 
-use crate::access::out_of_line::ValueSource;
-use crate::expr::{CallContext, EvalContext};
-use crate::info::SessionInfo;
-use crate::node::SqlNode;
-use crate::shared::JobRecord;
-use crate::table::TableCodec;
-use crate::types::Datum;
-use crate::{Result, SqlError, txn_error};
+use sql_catalog::txn_error;
+use sql_plan::expr::{CallContext, EvalContext};
+use sql_plan::table::TableCodec;
+use sql_runtime::access::out_of_line::ValueSource;
+use sql_runtime::node::SqlNode;
+use sql_state::info::SessionInfo;
+use sql_state::shared::JobRecord;
+use sql_types::types::Datum;
+use sql_types::{Result, SqlError};
 use storage::engine::Direction;
 use txn::{KvBlock, ReadView};
 

@@ -1,13 +1,13 @@
 //! The first build of a vector index, on this node. The other replicas build theirs when they see its descriptor.
 
-use crate::access::TableReader;
-use crate::cancel::CancelToken;
-use crate::catalog::CatalogSnapshot;
-use crate::expr::EvalContext;
-use crate::node::SqlNode;
-use crate::table::TableCodec;
-use crate::types::Datum;
-use crate::{Oid, Result};
+use sql_catalog::cancel::CancelToken;
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_plan::expr::EvalContext;
+use sql_plan::table::TableCodec;
+use sql_runtime::access::TableReader;
+use sql_runtime::node::SqlNode;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result};
 use std::sync::Arc;
 use txn::ReadView;
 

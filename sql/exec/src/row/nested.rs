@@ -21,17 +21,17 @@ mod window;
 
 pub use measure::{Measurements, Stage};
 
-use crate::access::CatalogReads;
-use crate::access::{ExecContext, child_tables};
-use crate::batch::GivenRows;
-use crate::expr::{CallContext, Compiled, EvalContext};
-use crate::plan::{Calls, NestedQuery, RowRun, TableUse};
-use crate::resources::{HeldBytes, bytes_of};
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState};
 use deferred::DeferredRows;
 use hash::HashTables;
 use rustc_hash::FxHashMap;
+use sql_batch::GivenRows;
+use sql_plan::expr::{CallContext, Compiled, EvalContext};
+use sql_plan::plan::{Calls, NestedQuery, RowRun, TableUse};
+use sql_runtime::access::CatalogReads;
+use sql_runtime::access::{ExecContext, child_tables};
+use sql_runtime::resources::{HeldBytes, bytes_of};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::pin::Pin;
 use std::sync::Arc;
 use subplans::Memory;

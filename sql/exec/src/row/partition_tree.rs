@@ -1,12 +1,12 @@
 //! SELECT over one partition tree in the row executor: its child tables one after the other, each as `select` reads a table.
 
 use super::select::{self, Running};
-use crate::access::{ExecContext, Progress, RowSink, child_tables};
-use crate::expr::{CallContext, EvalContext};
-use crate::plan::{PartitionTreeSelect, Plan, SelectPlan, TableUse};
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError};
 use futures::future::BoxFuture;
+use sql_plan::expr::{CallContext, EvalContext};
+use sql_plan::plan::{PartitionTreeSelect, Plan, SelectPlan, TableUse};
+use sql_runtime::access::{ExecContext, Progress, RowSink, child_tables};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError};
 use std::sync::Arc;
 use txn::ReadView;
 

@@ -1,19 +1,20 @@
 //! SELECT in the row executor: a cursor, a filter, a projection, straight into the sink.
 
 use super::select_list::select_list;
-use crate::access::instrument::Measured;
-use crate::access::lock::{prefetch_selected, prefetch_window, take_found};
-use crate::access::out_of_line::decode_if_passes;
-use crate::access::read::{Cursor, whole_key};
-use crate::access::{ExecContext, Progress, RowSink};
-use crate::expr::{CallContext, Compiled, EvalContext};
-use crate::plan::outline::listed;
-use crate::plan::{Access, AccessPath, Bound, Plan, SelectPlan, TableRead};
-use crate::statistics::StatisticsStore;
-use crate::table::is_out_of_line;
-use crate::types::{self, Datum};
-use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use bytes::Bytes;
+use sql_catalog::statistics::StatisticsStore;
+use sql_catalog::txn_error;
+use sql_plan::expr::{CallContext, Compiled, EvalContext};
+use sql_plan::plan::outline::listed;
+use sql_plan::plan::{Access, AccessPath, Bound, Plan, SelectPlan, TableRead};
+use sql_plan::table::is_out_of_line;
+use sql_runtime::access::instrument::Measured;
+use sql_runtime::access::lock::{prefetch_selected, prefetch_window, take_found};
+use sql_runtime::access::out_of_line::decode_if_passes;
+use sql_runtime::access::read::{Cursor, whole_key};
+use sql_runtime::access::{ExecContext, Progress, RowSink};
+use sql_types::types::{self, Datum};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::time::Instant;
 use txn::{Key, Lookup, ReadView};
 

@@ -1,12 +1,13 @@
 //! Evaluates the select list of a `SelectPlan` for one row.
 
+use sql_plan::expr::{Compiled, EvalContext};
+use sql_plan::plan::SelectPlan;
+use sql_runtime::access::ExecContext;
+use sql_runtime::access::sequence::{fetch_for_row, store_set};
+use sql_types::Result;
+use sql_types::types::Datum;
+
 use super::select::project;
-use crate::Result;
-use crate::access::ExecContext;
-use crate::access::sequence::{fetch_for_row, store_set};
-use crate::expr::{Compiled, EvalContext};
-use crate::plan::SelectPlan;
-use crate::types::Datum;
 
 /// Replaces the contents of `out` with the values of the targets.
 #[inline]

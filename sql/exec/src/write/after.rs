@@ -11,18 +11,18 @@ mod enqueue;
 
 use super::referential::{KeyChange, Rules};
 use super::{BulkRows, exclusion, foreign_key, referenced_locks, shared_key, trigger};
-use crate::Result;
-use crate::access::deferred::keys::Missing;
-use crate::access::deferred::triggers::WaitingTrigger;
-use crate::access::{ConstraintState, ExecContext, Timing};
-use crate::expr::EvalContext;
-use crate::plan::{Plan, TriggerPlan};
-use crate::resources::{Engine, HeldBytes, bytes_of};
-use crate::table::TableCodec;
-use crate::types::Datum;
-use crate::words::TriggerEvent;
 use command::{CommandId, Commands};
 use futures::future::BoxFuture;
+use sql_plan::expr::EvalContext;
+use sql_plan::plan::{Plan, TriggerPlan};
+use sql_plan::table::TableCodec;
+use sql_runtime::access::deferred::keys::Missing;
+use sql_runtime::access::deferred::triggers::WaitingTrigger;
+use sql_runtime::access::{ConstraintState, ExecContext, Timing};
+use sql_runtime::resources::{Engine, HeldBytes, bytes_of};
+use sql_syntax::words::TriggerEvent;
+use sql_types::Result;
+use sql_types::types::Datum;
 use std::collections::VecDeque;
 use std::sync::Arc;
 

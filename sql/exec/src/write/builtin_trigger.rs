@@ -1,15 +1,15 @@
 //! The built-in trigger functions: `tsvector_update_trigger`, its variant with a column of configurations,
 //! `suppress_redundant_updates_trigger`, and `doc_stamp` of collections.
 
-use crate::access::{ExecContext, Record, Returned, Variables};
-use crate::catalog::Trigger;
-use crate::catalog::feature::TYPED_DOCUMENT_IDS;
-use crate::expr::CallContext;
-use crate::functions::args::{bytes, int8, integer_range, invalid, text};
-use crate::functions::document::{self, collection};
-use crate::types::{self, Datum, TypeRef};
-use crate::words::TriggerTiming;
-use crate::{Oid, Result, SqlError, SqlState, functions};
+use sql_catalog::catalog::Trigger;
+use sql_catalog::catalog::feature::TYPED_DOCUMENT_IDS;
+use sql_functions::args::{bytes, int8, integer_range, invalid, text};
+use sql_functions::document::{self, collection};
+use sql_plan::expr::CallContext;
+use sql_runtime::access::{ExecContext, Record, Returned, Variables};
+use sql_syntax::words::TriggerTiming;
+use sql_types::types::{self, Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
 
 const SUPPRESS_REDUNDANT_UPDATES: Oid = Oid(1291);
 const TSVECTOR_UPDATE: Oid = Oid(3752);
@@ -125,7 +125,7 @@ fn update_vector(trigger: &Trigger, mut new: Record, call: &CallContext<'_>) -> 
     let texts: Vec<String> =
         sources.iter().filter_map(|at| call.io().to_text(Oid::TEXT, &new.values[*at])).collect();
     let kernel =
-        functions::scalar(TO_TSVECTOR).ok_or_else(|| SqlError::internal("no kernel of to_tsvector"))?;
+        sql_functions::scalar(TO_TSVECTOR).ok_or_else(|| SqlError::internal("no kernel of to_tsvector"))?;
     new.values[vector] = kernel(
         &call.kernel(&[Oid::REGCONFIG, Oid::TEXT], Oid::TSVECTOR),
         &[config, Datum::text(texts.join(" "))],

@@ -5,17 +5,18 @@
 //! rows refer to is looked up at the end (`references`), as PostgreSQL does.
 
 use super::{Hold, References, exclusion};
-use crate::access::out_of_line::move_out;
-use crate::access::{AscendingSearch, ExecContext, Timing};
-use crate::capture::{is_captured, log_row};
-use crate::catalog::CatalogSnapshot;
-use crate::expr::EvalContext;
-use crate::plan::{ForeignKeyPlan, ModifyPlan};
-use crate::table::{IndexCodec, RowEncoder, TableCodec, duplicate_key};
-use crate::types::Datum;
-use crate::words::TriggerEvent;
-use crate::{Oid, Result, SqlError, txn_error};
 use rustc_hash::FxHashMap;
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::txn_error;
+use sql_plan::expr::EvalContext;
+use sql_plan::plan::{ForeignKeyPlan, ModifyPlan};
+use sql_plan::table::{IndexCodec, RowEncoder, TableCodec, duplicate_key};
+use sql_runtime::access::out_of_line::move_out;
+use sql_runtime::access::{AscendingSearch, ExecContext, Timing};
+use sql_runtime::capture::{is_captured, log_row};
+use sql_syntax::words::TriggerEvent;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError};
 use std::sync::Arc;
 use txn::{Key, Load, ReadView, Run, RunWrite, TxnDb};
 

@@ -1,15 +1,16 @@
 //! Single-row constraints: NOT NULL, CHECK, generated columns, the bounds of its partition.
 
-use crate::access::ExecContext;
-use crate::catalog::store::descriptor_key;
-use crate::catalog::{CatalogSnapshot, Column, IndexState, TableDescriptor, schema_name};
-use crate::expr::EvalContext;
-use crate::plan::{ChildTable, ModifyPlan, Plan};
-use crate::privilege::disclosure::VisibleColumns;
 use crate::row::select::row_text;
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use smallvec::SmallVec;
+use sql_catalog::catalog::store::descriptor_key;
+use sql_catalog::catalog::{CatalogSnapshot, Column, IndexState, TableDescriptor, schema_name};
+use sql_catalog::privilege::disclosure::VisibleColumns;
+use sql_catalog::txn_error;
+use sql_plan::expr::EvalContext;
+use sql_plan::plan::{ChildTable, ModifyPlan, Plan};
+use sql_runtime::access::ExecContext;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::borrow::Cow;
 use txn::{Key, LatestSource};
 
@@ -26,7 +27,7 @@ pub async fn pin_table(
     table: &TableDescriptor,
     cx: &mut ExecContext<'_>,
 ) -> Result<()> {
-    crate::capture::follow_level(catalog, table, cx);
+    sql_runtime::capture::follow_level(catalog, table, cx);
     let is_gateway = cx.node.peers.meta_leader().is_some();
     let newest = match cx.txn.pinned(table.oid) {
         // What a gateway has pinned may be later than the table's last change.

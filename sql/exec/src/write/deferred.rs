@@ -1,11 +1,12 @@
 //! Checks deferred constraints.
 
+use sql_plan::expr::CallContext;
+use sql_plan::expr::EvalContext;
+use sql_runtime::access::deferred::keys::{Missing, WaitingKeys};
+use sql_runtime::access::{ExecContext, Timing};
+use sql_types::Result;
+
 use super::{exclusion, foreign_key, referenced_locks, shared_key, trigger};
-use crate::Result;
-use crate::access::deferred::keys::{Missing, WaitingKeys};
-use crate::access::{ExecContext, Timing};
-use crate::expr::CallContext;
-use crate::expr::EvalContext;
 
 /// Checks the pending constraints that are no longer deferred; with `all`, everything: the transaction commits.
 pub async fn check_waiting(cx: &mut ExecContext<'_>, all: bool) -> Result<()> {

@@ -5,17 +5,18 @@
 
 use super::constraint::reject_moved;
 use super::key_value::as_key;
-use crate::access::newest::catch_up;
-use crate::access::{ExecContext, lock_relation};
-use crate::catalog::store::{descriptor_key, name_key};
-use crate::catalog::{CatalogSnapshot, TableDescriptor};
-use crate::expr::{CallContext, EvalContext};
-use crate::info::SessionInfo;
-use crate::plan::{ForeignKeyPlan, TableRead};
-use crate::table::{Partitions, TableCodec};
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError, txn_error};
 use smallvec::SmallVec;
+use sql_catalog::catalog::store::{descriptor_key, name_key};
+use sql_catalog::catalog::{CatalogSnapshot, TableDescriptor};
+use sql_catalog::txn_error;
+use sql_plan::expr::{CallContext, EvalContext};
+use sql_plan::plan::{ForeignKeyPlan, TableRead};
+use sql_plan::table::{Partitions, TableCodec};
+use sql_runtime::access::newest::catch_up;
+use sql_runtime::access::{ExecContext, lock_relation};
+use sql_state::info::SessionInfo;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError};
 use std::sync::{Arc, OnceLock};
 use txn::{Key, LatestSource, LockObject, TableMode, WaitPolicy};
 

@@ -1,9 +1,9 @@
 //! The values of a foreign key whose two sides have different types of numbers, or are a date and a timestamp.
 
-use crate::Oid;
-use crate::access::read::as_type;
-use crate::types::datetime::calendar::MICROS_PER_DAY;
-use crate::types::{Datum, Numeric, compare};
+use sql_runtime::access::read::as_type;
+use sql_types::Oid;
+use sql_types::types::datetime::calendar::MICROS_PER_DAY;
+use sql_types::types::{Datum, Numeric, compare};
 
 fn number_type(value: &Datum) -> Option<Oid> {
     Some(match value {

@@ -42,20 +42,21 @@ pub(super) use part::PartsContext;
 
 use super::after::AfterQueue;
 use super::{BulkRows, Router, constraint};
-use crate::access::instrument::Measured;
-use crate::access::{ExecContext, Progress, RowChange, RowSink, send_stored};
-use crate::batch::GivenRows;
-use crate::expr::{CallContext, EvalContext};
-use crate::ir::SubqueryId;
-use crate::plan::{ChildTable, ModifyAction, ModifyPlan, Plan, RowExprs};
-use crate::resources::{RowStore, StoreReader};
-use crate::table::TableCodec;
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use futures::future::BoxFuture;
 use pipe::PipedInsert;
 use row_lock::ChangedKeys;
 use rustc_hash::FxHashMap;
+use sql_batch::GivenRows;
+use sql_catalog::ir::SubqueryId;
+use sql_catalog::txn_error;
+use sql_plan::expr::{CallContext, EvalContext};
+use sql_plan::plan::{ChildTable, ModifyAction, ModifyPlan, Plan, RowExprs};
+use sql_plan::table::TableCodec;
+use sql_runtime::access::instrument::Measured;
+use sql_runtime::access::{ExecContext, Progress, RowChange, RowSink, send_stored};
+use sql_runtime::resources::{RowStore, StoreReader};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::time::Instant;
 use storage::Ts;
 use store::UniqueLock;
@@ -201,7 +202,7 @@ struct Collected {
 
 impl RowSink for Collected {
     fn row(&mut self, row: &[Datum]) -> Result<()> {
-        self.bytes += row.iter().map(crate::resources::bytes_of).sum::<usize>();
+        self.bytes += row.iter().map(sql_runtime::resources::bytes_of).sum::<usize>();
         self.rows.push(row.to_vec());
         Ok(())
     }

@@ -2,15 +2,15 @@
 //! AFTER triggers and foreign keys wait for the last part.
 
 use super::modify::{self, PartsContext};
-use crate::access::{ExecContext, Progress, RowSink, StoreSink, send_stored};
-use crate::expr::{CallContext, EvalContext};
-use crate::ir::GivenSlot;
-use crate::plan::{Part, PartsPlan, Plan, PlanKind};
 use crate::query::{self, QueryState};
-use crate::resources::{RowStore, StoreReader};
-use crate::types::Datum;
-use crate::{Result, SqlError};
 use futures::future::BoxFuture;
+use sql_catalog::ir::GivenSlot;
+use sql_plan::expr::{CallContext, EvalContext};
+use sql_plan::plan::{Part, PartsPlan, Plan, PlanKind};
+use sql_runtime::access::{ExecContext, Progress, RowSink, StoreSink, send_stored};
+use sql_runtime::resources::{RowStore, StoreReader};
+use sql_types::types::Datum;
+use sql_types::{Result, SqlError};
 
 /// All parts run in the first call; the statement's rows then go out.
 #[derive(Default)]

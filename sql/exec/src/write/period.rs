@@ -4,26 +4,26 @@
 
 use super::children::{has_children_during, referring};
 use super::key_side::{Side, enter_referenced};
-use crate::access::ExecContext;
-use crate::access::lock::{Taken, policy, take};
-use crate::access::out_of_line::decode_if_passes;
-use crate::access::read::Cursor;
-use crate::catalog::CatalogSnapshot;
-use crate::expr::{CallContext, EvalContext};
-use crate::info::SessionInfo;
-use crate::ir::LockWait;
-use crate::plan::ForeignKeyPlan;
 use crate::row::select::decode_and_test;
-use crate::table::is_out_of_line;
-use crate::types::range::{
+use rustc_hash::FxHashSet;
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::ir::LockWait;
+use sql_plan::expr::{CallContext, EvalContext};
+use sql_plan::plan::ForeignKeyPlan;
+use sql_plan::table::is_out_of_line;
+use sql_runtime::access::ExecContext;
+use sql_runtime::access::lock::{Taken, policy, take};
+use sql_runtime::access::out_of_line::decode_if_passes;
+use sql_runtime::access::read::Cursor;
+use sql_state::info::SessionInfo;
+use sql_syntax::words::LockStrength;
+use sql_types::types::range::{
     self,
     Side::{Lower, Upper},
     compare_bounds,
 };
-use crate::types::{Bound, Datum, RangeValue};
-use crate::words::LockStrength;
-use crate::{Oid, Result};
-use rustc_hash::FxHashSet;
+use sql_types::types::{Bound, Datum, RangeValue};
+use sql_types::{Oid, Result};
 use txn::{Key, ReadView};
 
 /// A set of points, as ranges that are not empty.

@@ -2,11 +2,12 @@
 
 use super::foreign_key::lookup_key;
 use super::key_side::Side;
-use crate::access::ExecContext;
-use crate::access::deferred::keys::Missing;
-use crate::catalog::CatalogSnapshot;
-use crate::types::Datum;
-use crate::{Result, txn_error};
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::txn_error;
+use sql_runtime::access::ExecContext;
+use sql_runtime::access::deferred::keys::Missing;
+use sql_types::Result;
+use sql_types::types::Datum;
 use txn::{Key, LockMode};
 
 /// As `Transaction::prefetch_window`, in checks.

@@ -6,15 +6,16 @@
 
 use super::foreign_key::{is_in_partition, lookup_key, missing_parent, parent_exists};
 use super::key_side::Side;
-use crate::access::deferred::packed::{push_values, read_values};
-use crate::access::{AscendingSearch, ExecContext, Timing};
-use crate::catalog::CatalogSnapshot;
-use crate::expr::EvalContext;
-use crate::plan::ForeignKeyPlan;
-use crate::types::Datum;
-use crate::{Result, SqlError, SqlState, txn_error};
 use rustc_hash::FxHashSet;
 use smallvec::SmallVec;
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::txn_error;
+use sql_plan::expr::EvalContext;
+use sql_plan::plan::ForeignKeyPlan;
+use sql_runtime::access::deferred::packed::{push_values, read_values};
+use sql_runtime::access::{AscendingSearch, ExecContext, Timing};
+use sql_types::types::Datum;
+use sql_types::{Result, SqlError, SqlState};
 use std::sync::Arc;
 use txn::{Key, LockMode, ReadView, Run, RunWrite, TxnDb, WaitPolicy};
 

@@ -5,18 +5,18 @@
 //! rerouted with the newest catalog.
 
 use super::constraint::{partition_violation, pin_table, reject_moved_links};
-use crate::access::newest::catch_up;
-use crate::access::{ExecContext, lock_relation};
-use crate::catalog::{CatalogSnapshot, IndexColumn, TableDescriptor, schema_name};
-use crate::expr::EvalContext;
-use crate::plan::{ChildTable, ModifyPlan, PartitionTreePlan, Plan, PlanKind, TableUse};
-use crate::privilege::disclosure::Source;
-use crate::quote::quote_identifier;
 use crate::row::select::row_text;
-use crate::table::Partitions;
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState};
 use rustc_hash::FxHashSet;
+use sql_catalog::catalog::{CatalogSnapshot, IndexColumn, TableDescriptor, schema_name};
+use sql_catalog::privilege::disclosure::Source;
+use sql_plan::expr::EvalContext;
+use sql_plan::plan::{ChildTable, ModifyPlan, PartitionTreePlan, Plan, PlanKind, TableUse};
+use sql_plan::table::Partitions;
+use sql_runtime::access::newest::catch_up;
+use sql_runtime::access::{ExecContext, lock_relation};
+use sql_types::quote::quote_identifier;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use txn::{TableMode, WaitPolicy};
 
 /// What one execution of a statement knows of the partition tree that it changes.

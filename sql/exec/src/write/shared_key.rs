@@ -4,11 +4,12 @@
 //! knows of them until the check. When the first row goes, the next one takes its place: that is how `UPDATE t SET id = id + 1`
 //! gets through. So every key is there once when the transaction commits, and the commit validates it as any other unique key.
 
-use crate::access::deferred::shared::Shared;
-use crate::access::{ExecContext, Timing};
-use crate::table::{Entry, IndexCodec, duplicate_key};
-use crate::{Oid, Result, SqlError, txn_error};
 use bytes::Bytes;
+use sql_catalog::txn_error;
+use sql_plan::table::{Entry, IndexCodec, duplicate_key};
+use sql_runtime::access::deferred::shared::Shared;
+use sql_runtime::access::{ExecContext, Timing};
+use sql_types::{Oid, Result, SqlError};
 use txn::{Key, LockMode, WaitPolicy};
 
 /// What is under a unique key.

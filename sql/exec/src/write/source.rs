@@ -1,12 +1,13 @@
 //! Evaluates the source of a column's value in a new row.
 
+use sql_plan::expr::EvalContext;
+use sql_plan::plan::ColumnSource;
+use sql_runtime::access::ExecContext;
+use sql_runtime::access::sequence::{fetch_for_row, next_value};
+use sql_types::types::Datum;
+use sql_types::{Result, SqlError};
+
 use super::integer_of;
-use crate::access::ExecContext;
-use crate::access::sequence::{fetch_for_row, next_value};
-use crate::expr::EvalContext;
-use crate::plan::ColumnSource;
-use crate::types::Datum;
-use crate::{Result, SqlError};
 
 /// The value of one column. `input` is what the statement gives, `row` the row as far as it is known.
 pub async fn column_value(

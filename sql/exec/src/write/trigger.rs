@@ -2,18 +2,19 @@
 
 use super::modify::ModifyExecutor;
 use super::referential::is_identical;
-use crate::access::deferred::triggers::WaitingTrigger;
-use crate::access::{ExecContext, MayEnd, Record, Returned, Variables, deferred, shown_writer};
-use crate::bind::{Names, system_field};
-use crate::catalog::{CatalogSnapshot, Column, TableDescriptor, Trigger, schema_name};
-use crate::expr::constrain;
-use crate::oid::derived::{relation_of_row_type, row_type};
-use crate::plan::{ConflictUpdate, MergeStep, MergeStepAction, ModifyAction, TriggerPlan, trigger_plans};
-use crate::privilege::need::require_execute;
-use crate::table::TableCodec;
-use crate::types::{ArrayDim, ArrayValue, Coercion, Datum, TypeRef};
-use crate::words::{TriggerEvent as Event, TriggerTiming as Timing};
-use crate::{Oid, Result, SqlError, SqlState, txn_error};
+use sql_bind::bind::{Names, system_field};
+use sql_catalog::catalog::{CatalogSnapshot, Column, TableDescriptor, Trigger, schema_name};
+use sql_catalog::privilege::need::require_execute;
+use sql_catalog::txn_error;
+use sql_plan::expr::constrain;
+use sql_plan::plan::{ConflictUpdate, MergeStep, MergeStepAction, ModifyAction, TriggerPlan, trigger_plans};
+use sql_plan::table::TableCodec;
+use sql_runtime::access::deferred::triggers::WaitingTrigger;
+use sql_runtime::access::{ExecContext, MayEnd, Record, Returned, Variables, deferred, shown_writer};
+use sql_syntax::words::{TriggerEvent as Event, TriggerTiming as Timing};
+use sql_types::oid::derived::{relation_of_row_type, row_type};
+use sql_types::types::{ArrayDim, ArrayValue, Coercion, Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 
 impl ModifyExecutor<'_, '_> {

@@ -1,12 +1,13 @@
 //! Applies modifiers and domains where the binder could not put a cast: to the elements of arrays, and to rows that functions
 //! return.
 
+use sql_catalog::ir::ArrayElementCast;
+use sql_functions::cast::relabel;
+use sql_types::types::format::OutputFormat;
+use sql_types::types::{ArrayValue, Coercion, Datum, Io, TypeLookup, TypeRef, apply_typmod};
+use sql_types::{Oid, Result};
+
 use super::CallContext;
-use crate::functions::cast::relabel;
-use crate::ir::ArrayElementCast;
-use crate::types::format::OutputFormat;
-use crate::types::{ArrayValue, Coercion, Datum, Io, TypeLookup, TypeRef, apply_typmod};
-use crate::{Oid, Result};
 
 /// Makes a value of a base type one of the declared type: applies the length or scale, and checks the domain.
 pub fn constrain(cx: &CallContext<'_>, declared: TypeRef, value: Datum, coercion: Coercion) -> Result<Datum> {

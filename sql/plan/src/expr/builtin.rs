@@ -1,11 +1,12 @@
 //! Built-in functions of both kinds, `functions` and `system`, behind one way to call them.
 
+use sql_functions::KernelContext;
+use sql_functions::set::Rows;
+use sql_system::system::{self, SystemContext};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result};
+
 use super::CallContext;
-use crate::functions::set::Rows;
-use crate::functions::{self, KernelContext};
-use crate::system::{self, SystemContext};
-use crate::types::Datum;
-use crate::{Oid, Result};
 
 /// The code of a function that returns `T`: a value, or rows.
 #[derive(Clone)]
@@ -33,11 +34,13 @@ impl<T> std::fmt::Debug for Builtin<T> {
 }
 
 pub(super) fn scalar(function: Oid) -> Option<Builtin<Datum>> {
-    functions::scalar(function).map(Builtin::Kernel).or_else(|| system::scalar(function).map(Builtin::System))
+    sql_functions::scalar(function)
+        .map(Builtin::Kernel)
+        .or_else(|| system::scalar(function).map(Builtin::System))
 }
 
 pub(super) fn set_returning(function: Oid) -> Option<Builtin<Rows>> {
-    let kernel = functions::set_returning(function).map(Builtin::Kernel);
+    let kernel = sql_functions::set_returning(function).map(Builtin::Kernel);
     kernel.or_else(|| system::set_returning(function).map(Builtin::System))
 }
 

@@ -2,22 +2,22 @@
 
 use super::DomainRules;
 use super::routine::{BoundSql, Calls, Rows};
-use crate::bind::Names;
-use crate::cancel::CancelToken;
-use crate::catalog::CatalogSnapshot;
-use crate::error::Notice;
 use crate::expr::EvalContext;
-use crate::functions::Caller;
-use crate::functions::KernelContext;
-use crate::functions::random::Random;
-use crate::functions::set::Rows as Values;
-use crate::info::SessionInfo;
-use crate::info::effects::{Effect, SettingChange};
-use crate::syntax::Fragment;
-use crate::types::format::OutputFormat;
-use crate::types::locale::{Collation, Ctype};
-use crate::types::{Datum, EnumLabels, Io, RowShape, TypeLookup, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_bind::bind::Names;
+use sql_catalog::cancel::CancelToken;
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_functions::Caller;
+use sql_functions::KernelContext;
+use sql_functions::random::Random;
+use sql_functions::set::Rows as Values;
+use sql_state::info::SessionInfo;
+use sql_state::info::effects::{Effect, SettingChange};
+use sql_syntax::Fragment;
+use sql_types::error::Notice;
+use sql_types::types::format::OutputFormat;
+use sql_types::types::locale::{Collation, Ctype};
+use sql_types::types::{Datum, EnumLabels, Io, RowShape, TypeLookup, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 
 /// What a call may know beside its arguments.

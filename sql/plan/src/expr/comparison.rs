@@ -1,10 +1,10 @@
 //! Comparisons of common types, which are most of what filters evaluate. They read their operands in place, where a call would
 //! copy them and build its context.
 
-use crate::Oid;
-use crate::ir::{Expr, ExprKind};
-use crate::registry::Registry;
-use crate::types::{Datum, compare};
+use sql_catalog::ir::{Expr, ExprKind};
+use sql_types::Oid;
+use sql_types::registry::Registry;
+use sql_types::types::{Datum, compare};
 use std::cmp::Ordering;
 
 #[derive(Clone, Copy, Debug)]

@@ -1,5 +1,15 @@
 //! The binder's tree compiled for evaluation.
 
+use sql_bind::bind::{call_collation, call_types};
+use sql_catalog::ir::{
+    ARRAY_STORE, ArrayElementCast, CastKind, ColumnRef, Expr, ExprKind, FromIndex, HSTORE_STORE, JSONB_STORE,
+    RowCompareOp, SPREAD, Subscript,
+};
+use sql_types::registry::{Registry, Volatility};
+use sql_types::types::scalar::is_oid_like;
+use sql_types::types::{Coercion, Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError};
+
 use super::assign::UserArrayCast;
 use super::builtin::{self, Builtin};
 use super::comparison::Comparison;
@@ -9,15 +19,6 @@ use super::sorted_list::SortedList;
 use super::special::map_array;
 use super::tableless::{Scope, TablelessSubquery};
 use super::value_list::ValueList;
-use crate::bind::{call_collation, call_types};
-use crate::ir::{
-    ARRAY_STORE, ArrayElementCast, CastKind, ColumnRef, Expr, ExprKind, FromIndex, HSTORE_STORE, JSONB_STORE,
-    RowCompareOp, SPREAD, Subscript,
-};
-use crate::registry::{Registry, Volatility};
-use crate::types::scalar::is_oid_like;
-use crate::types::{Coercion, Datum, TypeRef};
-use crate::{Oid, Result, SqlError, functions};
 
 /// Says which slot of the row a column is; `None`: the column cannot be read here.
 pub type Slots<'a> = &'a dyn Fn(ColumnRef) -> Option<usize>;
@@ -83,7 +84,7 @@ impl Compiler<'_> {
             ExprKind::Row(fields) => Node::Row {
                 types: fields.iter().map(|f| f.ty.oid).collect(),
                 fields: self.all(fields)?,
-                names: crate::types::record::names(expr.ty.typmod),
+                names: sql_types::types::record::names(expr.ty.typmod),
             },
             ExprKind::RowCompare { op, functions, left, right } => Node::RowCompare {
                 op: *op,
@@ -286,7 +287,7 @@ fn relabel(node: Node, from: Oid, to: Oid) -> Node {
         return node;
     }
     let callee = Callee {
-        run: Builtin::Kernel(functions::cast::relabel),
+        run: Builtin::Kernel(sql_functions::cast::relabel),
         strict: true,
         is_immutable: true,
         args: Box::new([from]),

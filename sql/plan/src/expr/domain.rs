@@ -1,11 +1,11 @@
 //! Values of domains: the constraints that they have to meet, compiled once per catalog snapshot.
 
 use super::{Compiled, EvalContext, StoredCalls, compile};
-use crate::bind::{PredicateKind, bind_stored_predicate};
-use crate::catalog::{CatalogSnapshot, domain_row, schema_name};
-use crate::ir::Expr;
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_bind::bind::{PredicateKind, bind_stored_predicate};
+use sql_catalog::catalog::{CatalogSnapshot, domain_row, schema_name};
+use sql_catalog::ir::Expr;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 
 /// A CHECK of a domain, over the value alone.
@@ -58,7 +58,7 @@ impl DomainRules {
         let mut levels = vec![];
         let mut oid = domain;
         while let Some(domain) = catalog.domain(oid) {
-            let check = |c: &crate::catalog::CheckConstraint| {
+            let check = |c: &sql_catalog::catalog::CheckConstraint| {
                 Ok((c.name.clone(), bind_domain_check(catalog, domain.base, &c.expr)?))
             };
             levels.push(Level {

@@ -8,12 +8,12 @@ use super::json::JsonCall;
 use super::sorted_list::SortedList;
 use super::value_list::{ListValues, ValueList};
 use super::{DomainRules, routine, special};
-use crate::functions::KernelContext;
-use crate::ir::{BoolTest, RowCompareOp, SessionValue};
-use crate::types::datum::FieldNames;
-use crate::types::{self, Coercion, Datum, Record, TypeLookup, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
 use smallvec::SmallVec;
+use sql_catalog::ir::{BoolTest, RowCompareOp, SessionValue};
+use sql_functions::KernelContext;
+use sql_types::types::datum::FieldNames;
+use sql_types::types::{self, Coercion, Datum, Record, TypeLookup, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 
 /// What an evaluation may use besides the row.

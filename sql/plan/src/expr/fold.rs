@@ -1,9 +1,10 @@
 //! Constant folding: parameters become their values, and so do immutable expressions of constants.
 
+use sql_catalog::ir::{CastKind, Expr, ExprKind, Rewrite};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result};
+
 use super::{EvalContext, compile};
-use crate::ir::{CastKind, Expr, ExprKind, Rewrite};
-use crate::types::Datum;
-use crate::{Oid, Result};
 
 /// Replaces a parameter, or a node whose operands are constants. Operands come before what uses them.
 pub(crate) fn fold(e: &mut Expr, eval: &EvalContext<'_>) -> Result<()> {

@@ -1,11 +1,12 @@
 //! Calls that are forms of SQL/JSON.
 
+use sql_bind::bind::json_operation;
+use sql_catalog::ir::{Expr, ExprKind};
+use sql_functions::json::standard::{Operands, Program};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result};
+
 use super::CallContext;
-use crate::bind::json_operation;
-use crate::functions::json::standard::{Operands, Program};
-use crate::ir::{Expr, ExprKind};
-use crate::types::Datum;
-use crate::{Oid, Result};
 
 /// A prepared operation with the types of its operands and of its result.
 #[derive(Debug)]

@@ -36,4 +36,4 @@ pub use store::Routine;
 pub(super) use store::Site;
 
 /// A value with its type.
-pub type Value = (crate::types::Datum, crate::types::TypeRef);
+pub type Value = (sql_types::types::Datum, sql_types::types::TypeRef);

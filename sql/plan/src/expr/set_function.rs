@@ -1,18 +1,19 @@
 //! Functions in FROM and set-returning ones in a select list: their rows over one row of slots.
 
+use sql_bind::bind::{bind_assignment, call_collation, call_types};
+use sql_catalog::ir::{Expr, ExprKind, TableFunction};
+use sql_functions::KernelContext;
+use sql_functions::set::Rows;
+use sql_syntax::words::FunctionLanguage;
+use sql_types::registry::Registry;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::CallContext;
 use super::builtin::{Builtin, set_returning};
 use super::json::JsonCall;
 use super::routine::check_fields;
-use crate::bind::{bind_assignment, call_collation, call_types};
 use crate::expr::{Compiled, DomainRules, EvalContext, Slots, compile};
-use crate::functions::KernelContext;
-use crate::functions::set::Rows;
-use crate::ir::{Expr, ExprKind, TableFunction};
-use crate::registry::Registry;
-use crate::types::{Datum, TypeRef};
-use crate::words::FunctionLanguage;
-use crate::{Oid, Result, SqlError, SqlState};
 
 /// The values of one call, in order.
 pub(super) type Values = Rows;

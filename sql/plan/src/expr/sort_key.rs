@@ -1,8 +1,8 @@
 //! The order of rows by their sort keys.
 
-use crate::Oid;
-use crate::ir::SortKey;
-use crate::types::Datum;
+use sql_catalog::ir::SortKey;
+use sql_types::Oid;
+use sql_types::types::Datum;
 use std::cmp::Ordering;
 
 /// A sort key inside a call.
@@ -38,7 +38,7 @@ fn compare_key(by: CallOrder, a: &Datum, b: &Datum) -> Ordering {
         (true, false) => nulls(by.nulls_first),
         (false, true) => nulls(!by.nulls_first),
         (false, false) => {
-            let order = crate::types::compare(by.ty, a, b);
+            let order = sql_types::types::compare(by.ty, a, b);
             if by.descending { order.reverse() } else { order }
         }
     }

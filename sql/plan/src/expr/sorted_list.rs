@@ -1,9 +1,9 @@
 //! `IN` and `NOT IN` with a list of constants: a binary search in place of a call for each.
 
 use super::eval::Node;
-use crate::Oid;
-use crate::registry::Registry;
-use crate::types::{Datum, compare};
+use sql_types::Oid;
+use sql_types::registry::Registry;
+use sql_types::types::{Datum, compare};
 use std::borrow::Cow;
 
 #[derive(Clone, Debug)]

@@ -1,11 +1,11 @@
 //! The parts of evaluation that are not functions of the catalog: nulls, booleans, arrays, rows.
 
 use super::call::CallContext;
-use crate::ir::{BoolTest, SessionValue};
-use crate::types::datetime::round_micros;
-use crate::types::geometric::Shape;
-use crate::types::{self, ArrayDim, ArrayValue, Datum};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::ir::{BoolTest, SessionValue};
+use sql_types::types::datetime::round_micros;
+use sql_types::types::geometric::Shape;
+use sql_types::types::{self, ArrayDim, ArrayValue, Datum};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 
 /// PostgreSQL's MAXDIM.

@@ -1,10 +1,11 @@
 //! The functions that a domain's check or a partition key calls. No statement names them, so each evaluation checks EXECUTE.
 
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::ir::Expr;
+use sql_catalog::privilege::need::{functions_to_check, require_execute};
+use sql_types::{Oid, Result};
+
 use super::EvalContext;
-use crate::catalog::CatalogSnapshot;
-use crate::ir::Expr;
-use crate::privilege::need::{functions_to_check, require_execute};
-use crate::{Oid, Result};
 
 #[derive(Debug, Default)]
 pub(crate) struct StoredCalls(Vec<Oid>);

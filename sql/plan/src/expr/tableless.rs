@@ -19,7 +19,7 @@ pub(super) use query::TablelessQuery;
 pub(super) use scope::Scope;
 pub(super) use subquery::TablelessSubquery;
 
-type Row = Vec<crate::types::Datum>;
+type Row = Vec<sql_types::types::Datum>;
 
 /// Takes a row, and returns whether more are wanted. A function that takes a sink returns its last answer.
-type Sink<'s> = &'s mut dyn FnMut(&mut Row) -> crate::Result<bool>;
+type Sink<'s> = &'s mut dyn FnMut(&mut Row) -> sql_types::Result<bool>;

@@ -1,12 +1,13 @@
 //! `IN` and `NOT IN` with values that are not constants, such as the parameters that ORMs bind. They are compared where they lie:
 //! no array is built or cast for each row, and no function called for each value.
 
+use sql_types::Oid;
+use sql_types::registry::Registry;
+use sql_types::types::Datum;
+
 use super::comparison::Comparison;
 use super::eval::Node;
 use super::sorted_list::SortedList;
-use crate::Oid;
-use crate::registry::Registry;
-use crate::types::Datum;
 
 #[derive(Clone, Debug)]
 pub(super) struct ValueList {

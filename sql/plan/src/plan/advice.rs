@@ -7,14 +7,14 @@ mod candidates;
 pub mod hypothetical;
 
 use super::{QueryPlan, Sizes, pull_up};
-use crate::cancel::CancelToken;
-use crate::catalog::{CatalogSnapshot, IndexColumn, IndexDescriptor};
 use crate::expr::{CallContext, EvalContext};
-use crate::info::SessionInfo;
-use crate::ir::{Bound, Expr, ExprKind, InsertSource, ModifyKind, Query, Target};
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result};
 use candidates::{Candidate, candidates};
+use sql_catalog::cancel::CancelToken;
+use sql_catalog::catalog::{CatalogSnapshot, IndexColumn, IndexDescriptor};
+use sql_catalog::ir::{Bound, Expr, ExprKind, InsertSource, ModifyKind, Query, Target};
+use sql_state::info::SessionInfo;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

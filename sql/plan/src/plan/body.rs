@@ -2,14 +2,14 @@
 
 use super::Plans;
 use super::inner::{Planned, planned};
-use crate::bind::ParamTypes;
-use crate::catalog::CatalogSnapshot;
 use crate::expr::routine::BoundSql;
-use crate::info::SessionInfo;
-use crate::syntax::Fragment;
-use crate::{Oid, Result};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
+use sql_bind::bind::ParamTypes;
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_state::info::SessionInfo;
+use sql_syntax::Fragment;
+use sql_types::{Oid, Result};
 use std::any::Any;
 use std::sync::{Arc, Weak};
 

@@ -3,13 +3,13 @@
 
 use super::select::{is_one_select, is_scalar};
 use super::{PlanContext, PlanKind, QueryPlan, has_subquery, waits};
-use crate::bind::{self, ParamTypes};
-use crate::catalog::FunctionColumn;
 use crate::expr::{Compiled, compile};
-use crate::ir::{Expr, ExprKind, OutputColumn, Query, Target};
-use crate::privilege::{Object, need};
-use crate::words::Privileges;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_bind::bind::{self, ParamTypes};
+use sql_catalog::catalog::FunctionColumn;
+use sql_catalog::ir::{Expr, ExprKind, OutputColumn, Query, Target};
+use sql_catalog::privilege::{Object, need};
+use sql_syntax::words::Privileges;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast;
 
 /// A call with its arguments, of the function's own types.

@@ -1,15 +1,16 @@
 //! Access paths for a system catalog: by the values of one column, or all of them.
 
-use crate::bind::conjuncts_of;
-use crate::catalog::builtin::Row;
-use crate::catalog::{CatalogSnapshot, virtual_table_by_oid};
+use sql_bind::bind::conjuncts_of;
+use sql_catalog::catalog::builtin::Row;
+use sql_catalog::catalog::{CatalogSnapshot, virtual_table_by_oid};
+use sql_catalog::ir::{CastKind, ColumnRef, Expr, ExprKind, FromIndex};
+use sql_system::pgcatalog::{CatalogRows, KeyValues, source};
+use sql_types::registry::Registry;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result};
+
 use crate::expr::{Compiled, EvalContext, compile};
-use crate::ir::{CastKind, ColumnRef, Expr, ExprKind, FromIndex};
-use crate::pgcatalog::{CatalogRows, KeyValues, source};
 use crate::plan::table_read::{depends_on_rows, slot_of};
-use crate::registry::Registry;
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result};
 
 /// The rows that a query reads of a relation without stored rows.
 #[derive(Debug)]

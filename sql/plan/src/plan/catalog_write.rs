@@ -4,10 +4,10 @@
 //! The binder refuses all other writes to catalogs.
 
 use super::{PlanContext, prepare_with};
-use crate::bind::ParamTypes;
-use crate::syntax::lexer::{end_of, tokens};
-use crate::syntax::{self, Body, Statement};
-use crate::{Oid, Result, SqlError};
+use sql_bind::bind::ParamTypes;
+use sql_syntax::lexer::{end_of, tokens};
+use sql_syntax::{Body, Statement};
+use sql_types::{Oid, Result, SqlError};
 use sqlparser::ast::{AssignmentTarget, FromTable, Statement as Tree, TableFactor, TableWithJoins};
 use sqlparser::tokenizer::Token;
 
@@ -74,7 +74,7 @@ impl CatalogWrite {
 
     /// Checks the query, and returns the types of its parameters.
     pub(super) fn param_types(&self, cx: &PlanContext) -> Result<Vec<Oid>> {
-        let query = syntax::parse(&self.query).map_err(SqlError::unplaced)?.pop();
+        let query = sql_syntax::parse(&self.query).map_err(SqlError::unplaced)?.pop();
         let query = query.ok_or_else(|| SqlError::internal("a catalog write without its query"))?;
         Ok(prepare_with(cx, &query, self.params.clone()).map_err(SqlError::unplaced)?.params.clone())
     }

@@ -1,15 +1,16 @@
 //! Constant parts of a statement that cannot be computed. PostgreSQL computes them while it plans, so that the client receives the
 //! error before any rows; here they are computed when a row needs them.
 
+use sql_bind::bind::{self, ParamTypes};
+use sql_catalog::ir::{Bound, CastKind, Expr, ExprKind, rewrite};
+use sql_syntax::Statement;
+use sql_types::registry::{Registry, Volatility};
+use sql_types::types::Datum;
+use sql_types::{Result, SqlState};
+
 use super::PlanContext;
-use crate::bind::{self, ParamTypes};
 use crate::expr::CallContext;
 use crate::expr::{EvalContext, compile};
-use crate::ir::{Bound, CastKind, Expr, ExprKind, rewrite};
-use crate::registry::{Registry, Volatility};
-use crate::syntax::Statement;
-use crate::types::Datum;
-use crate::{Result, SqlState};
 
 /// Whether a query has a constant that ends in an error. Must be called when it has failed: it is planned for that.
 pub fn has_failing_constant(cx: &PlanContext, statement: &Statement) -> bool {

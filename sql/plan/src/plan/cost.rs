@@ -8,9 +8,9 @@ use super::access::{Access, Request, TableRead};
 use super::custom::custom_filter;
 use super::size::{Contents, Named};
 use super::table_read::{Wanted, choose};
-use crate::Result;
 use crate::expr::EvalContext;
-use crate::statistics::StatisticsStore;
+use sql_catalog::statistics::StatisticsStore;
+use sql_types::Result;
 use txn::ReadView;
 
 /// A row that is looked up by its key, which a list or an index has named.

@@ -1,7 +1,7 @@
 //! Which statements compute for long though they touch few rows: those with calls whose time their arguments do not bound.
 
-use crate::ir::{Bound, Expr, ExprKind};
-use crate::registry::{Registry, extension};
+use sql_catalog::ir::{Bound, Expr, ExprKind};
+use sql_types::registry::{Registry, extension};
 
 /// `prosrc` of such functions, or how it begins: hashes of passwords, patterns, texts and arrays of any length,
 /// numbers of any precision.

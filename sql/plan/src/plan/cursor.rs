@@ -3,12 +3,12 @@
 
 use super::choose::{Reader, plan_query};
 use super::{CostClass, Plan, PlanContext, PlanKind, locks_of};
-use crate::bind::{self, ParamTypes};
-use crate::catalog::Descriptor;
-use crate::ir::{Bound, Distinct, FromIndex, FromKind, Query, ROW_KEY, Target};
-use crate::syntax::Statement;
-use crate::types::TypeRef;
-use crate::{Oid, Result};
+use sql_bind::bind::{self, ParamTypes};
+use sql_catalog::catalog::Descriptor;
+use sql_catalog::ir::{Bound, Distinct, FromIndex, FromKind, Query, ROW_KEY, Target};
+use sql_syntax::Statement;
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result};
 use std::sync::Arc;
 
 /// The plan, and the tables whose keys it adds. `None`: the rows of the query are not those of tables.
@@ -67,7 +67,7 @@ fn tables_of(query: &Query) -> Vec<(FromIndex, Oid)> {
     if gathers || (query.ranges.len() > 1 && query.locking.is_empty()) {
         return vec![];
     }
-    let table = |(at, entry): (usize, &crate::ir::FromEntry)| match &entry.kind {
+    let table = |(at, entry): (usize, &sql_catalog::ir::FromEntry)| match &entry.kind {
         FromKind::Table(descriptor) | FromKind::PartitionTree(descriptor) => match &**descriptor {
             Descriptor::Table(table) => Some((FromIndex(at as u32), table.oid)),
             _ => None,

@@ -1,13 +1,14 @@
 //! Expressions for the parameter values of one execution, as in PostgreSQL's custom plans: `$1 IS NULL OR a = $1` becomes
 //! `a = 7`, and `doc ->> $1` matches an index on `doc ->> 'kind'`.
 
+use sql_bind::bind::conjuncts_of;
+use sql_catalog::ir::{CastKind, Expr, ExprKind, Query, rewrite};
+use sql_functions::document;
+use sql_types::{Oid, Result};
+
 use super::pull_up::{factor, factor_disjunctions};
 use super::table_read::depends_on_rows;
-use crate::bind::conjuncts_of;
 use crate::expr::{EvalContext, compile, fold};
-use crate::functions::document;
-use crate::ir::{CastKind, Expr, ExprKind, Query, rewrite};
-use crate::{Oid, Result};
 
 /// Fewer arms of an OR are not worth a custom plan.
 const MIN_FACTORED_ARMS: usize = 8;

@@ -7,20 +7,21 @@
 
 mod duplicates;
 
+use sql_bind::bind::conjuncts_of;
+use sql_catalog::catalog::{CatalogSnapshot, Descriptor};
+use sql_catalog::ir::{
+    ColumnRef, Distinct, Expr, ExprKind, FromIndex, FromItem, FromKind, JoinKind, Query, Rewrite,
+    RowCompareOp, Subquery, SubqueryKind, Target, rewrite,
+};
+use sql_types::registry::Registry;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result};
+
 use super::order::is_sortable;
 use super::predicate::{has_subquery, needs_guards};
 use super::pull_up::count;
 use super::table_read::{depends_on_rows, has_volatile};
-use crate::bind::conjuncts_of;
-use crate::catalog::{CatalogSnapshot, Descriptor};
-use crate::ir::{
-    ColumnRef, Distinct, Expr, ExprKind, FromIndex, FromItem, FromKind, JoinKind, Query, Rewrite,
-    RowCompareOp, Subquery, SubqueryKind, Target, rewrite,
-};
 use crate::plan::nested::all_of;
-use crate::registry::Registry;
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result};
 
 /// In a condition, the range whose columns are the outputs of the subquery.
 pub const OUTPUTS: FromIndex = FromIndex(u32::MAX);

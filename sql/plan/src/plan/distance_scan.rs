@@ -3,11 +3,11 @@
 use super::select::{is_scalar, wanted_columns};
 use super::table_read::{depends_on_rows, slot_of};
 use super::terms::{Matcher, TermSearch};
-use crate::Result;
 use crate::expr::{Compiled, EvalContext, compile};
-use crate::ir::{Expr, ExprKind, FromIndex, SortKey};
-use crate::registry::Registry;
 use crate::table::{Class, DistanceFunction, DistanceSearch, IndexSource, Search, Side, TableCodec};
+use sql_catalog::ir::{Expr, ExprKind, FromIndex, SortKey};
+use sql_types::Result;
+use sql_types::registry::Registry;
 use std::sync::Arc;
 
 #[derive(Debug)]

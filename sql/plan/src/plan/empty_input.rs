@@ -1,8 +1,8 @@
 //! A query has no rows if it joins the result of a data-modifying WITH query, and that is empty. It then needs no plan. Job
 //! queues poll with chains of such queries, and mostly find nothing.
 
-use crate::catalog::CatalogSnapshot;
-use crate::ir::{Cte, CteBody, FromItem, FromKind, GivenSlot, JoinKind, Query};
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::ir::{Cte, CteBody, FromItem, FromKind, GivenSlot, JoinKind, Query};
 
 /// Whether a query would return no rows and do nothing else. `is_empty` tells which of the rows that it is given are.
 pub fn has_empty_input(

@@ -5,15 +5,15 @@ mod follow;
 mod prepare;
 pub mod scan;
 
-pub use crate::syntax::ExplainOptions as Options;
 pub use follow::{FollowStep, MAX_FOLLOWED};
 pub(super) use prepare::prepare;
+pub use sql_syntax::ExplainOptions as Options;
 
-use crate::bind::ParamTypes;
-use crate::ir::Query;
 use crate::plan::Plan;
-use crate::privilege::disclosure::REDACTED;
-use crate::syntax::Explain;
+use sql_bind::bind::ParamTypes;
+use sql_catalog::ir::Query;
+use sql_catalog::privilege::disclosure::REDACTED;
+use sql_syntax::Explain;
 use std::sync::Arc;
 use std::time::Duration;
 

@@ -3,18 +3,19 @@
 
 use super::PlanContext;
 use super::table_read::is_volatile;
-use crate::catalog::{CatalogSnapshot, Descriptor, TypeDefinition};
 use crate::expr::domain_predicate;
-use crate::info::SessionInfo;
-use crate::ir::{
+use crate::table::TableCodec;
+use rustc_hash::FxHashSet;
+use sql_catalog::catalog::{CatalogSnapshot, Descriptor, TypeDefinition};
+use sql_catalog::ir::{
     ArrayElementCast, Bound, CastKind, CteBody, Expr, ExprKind, FromKind, Query, SubqueryKind, TABLE_OID,
 };
-use crate::registry::Registry;
-use crate::settings::ReadFrom;
-use crate::table::TableCodec;
-use crate::types::format::OutputFormat;
-use crate::{Oid, system};
-use rustc_hash::FxHashSet;
+use sql_catalog::settings::ReadFrom;
+use sql_state::info::SessionInfo;
+use sql_system::system;
+use sql_types::Oid;
+use sql_types::registry::Registry;
+use sql_types::types::format::OutputFormat;
 use std::sync::Arc;
 
 /// `prosrc` of the functions of `system` that need no more than catalog entries, roles and settings.
@@ -137,12 +138,12 @@ impl<'c> Look<'c> {
         expr.walk(&mut |node| {
             self.passes &= is_follower_safe(&node.kind);
             // Only the node that has shown a tid knows its handle.
-            self.passes &= !matches!(node.ty.oid, Oid::TID | crate::types::tid::ARRAY);
+            self.passes &= !matches!(node.ty.oid, Oid::TID | sql_types::types::tid::ARRAY);
             // Rows and arrays that are read from a text or from JSON may have domains at any depth.
             let is_user_defined = node.ty.oid >= Oid::FIRST_USER || node.ty.oid == Oid::RECORD;
             self.may_check_domains |= match node.kind {
                 ExprKind::Cast { kind: CastKind::Domain(_), .. } => true,
-                _ if crate::bind::json_returning(node).is_some_and(|ty| ty >= Oid::FIRST_USER) => true,
+                _ if sql_bind::bind::json_returning(node).is_some_and(|ty| ty >= Oid::FIRST_USER) => true,
                 ExprKind::Cast { .. } | ExprKind::Call { .. } | ExprKind::SetCall { .. } => is_user_defined,
                 _ => false,
             };

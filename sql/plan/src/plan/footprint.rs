@@ -9,11 +9,11 @@ use super::{
     RowExprs, TableRead, TargetRows,
 };
 use crate::expr::{CallContext, EvalContext};
-use crate::info::SessionInfo;
-use crate::ir::{Bound, Expr, ExprKind};
-use crate::registry::Registry;
-use crate::{Oid, Result};
 use smallvec::SmallVec;
+use sql_catalog::ir::{Bound, Expr, ExprKind};
+use sql_state::info::SessionInfo;
+use sql_types::registry::Registry;
+use sql_types::{Oid, Result};
 
 /// `prosrc` of the functions that describe or export the statement's snapshot, or must agree with it.
 const OF_SNAPSHOT: [&str; 4] = ["pg_current_snapshot", "pg_export_snapshot", "pg_xact_status", "xid_age"];

@@ -1,8 +1,8 @@
 //! The frame of a window, and the checks of its offsets.
 
-use crate::ir::{Expr, FrameBound, FrameExclude, FrameMode, WindowSpec};
-use crate::types::{self, Datum, Interval, NumericSign};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::ir::{Expr, FrameBound, FrameExclude, FrameMode, WindowSpec};
+use sql_types::types::{self, Datum, Interval, NumericSign};
+use sql_types::{Oid, Result, SqlError, SqlState};
 
 #[derive(Clone, Copy, Debug)]
 pub struct FrameSpec {

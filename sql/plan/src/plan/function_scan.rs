@@ -1,12 +1,13 @@
 //! `SELECT … FROM f(…)`, and `SELECT f(…)` that returns a set, where `f` is user-defined. Applications call their stored functions
 //! this way. The results go out as they are, since starting an executor takes ten times as long as a short function.
 
+use sql_catalog::ir::{ColumnRef, Expr, ExprKind, FromIndex, FromItem, FromKind, Query, rewrite};
+use sql_types::{Oid, Result};
+
 use super::CallPlan;
 use super::select::{is_one_select, is_scalar};
 use super::table_read::has_volatile;
 use crate::expr::{Compiled, SetFunction, compile, set_function::set_function, table_function};
-use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex, FromItem, FromKind, Query, rewrite};
-use crate::{Oid, Result};
 
 #[derive(Debug)]
 pub struct FunctionScan {

@@ -1,10 +1,10 @@
 //! GROUPING, as an expression over the number of a row's grouping set.
 
-use crate::ir::rewrite::fingerprint;
-use crate::ir::{Expr, ExprKind};
-use crate::registry::Registry;
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError};
+use sql_catalog::ir::rewrite::fingerprint;
+use sql_catalog::ir::{Expr, ExprKind};
+use sql_types::registry::Registry;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError};
 
 /// The value of GROUPING: a bit for each argument that the row's set leaves out, the last one lowest. `keys` are fingerprints.
 pub fn grouping_value(

@@ -1,17 +1,17 @@
 //! Plans of statements inside a statement. Their texts stay the same, so whoever has them keeps their plans.
 
-use crate::bind::ParamTypes;
-use crate::catalog::CatalogSnapshot;
 use crate::expr::routine::shape_of_result;
-use crate::info::{PlanCacheKey, SessionInfo};
 use crate::plan::{self, Plan, PlanContext, PlanKind};
-use crate::quote::{quote_identifier, quote_literal};
-use crate::settings::{find, joined};
-use crate::syntax::alone::{body_may_end, may_end, runs_alone};
-use crate::syntax::{self, Body, Fragment, SessionStatement, SetScope, Statement};
-use crate::types::RowShape;
-use crate::{Oid, Result, SqlError, SqlState};
 use parking_lot::Mutex;
+use sql_bind::bind::ParamTypes;
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::settings::{find, joined};
+use sql_state::info::{PlanCacheKey, SessionInfo};
+use sql_syntax::alone::{body_may_end, may_end, runs_alone};
+use sql_syntax::{Body, Fragment, SessionStatement, SetScope, Statement};
+use sql_types::quote::{quote_identifier, quote_literal};
+use sql_types::types::RowShape;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock};
 
@@ -54,7 +54,7 @@ impl Planned {
             return Ok(keyed.clone());
         }
         let cx = PlanContext { catalog: self.plan.catalog.clone(), info: info.clone() };
-        let keyed = match (&self.plan.kind, syntax::parse(text)?.pop()) {
+        let keyed = match (&self.plan.kind, sql_syntax::parse(text)?.pop()) {
             (PlanKind::Select(_) | PlanKind::PartitionTree(_) | PlanKind::Query(_), Some(statement)) => {
                 plan::prepare_cursor(&cx, &statement, self.params.clone())?
             }
@@ -84,14 +84,14 @@ fn as_query(statement: &Statement) -> Result<Option<Statement>> {
         SessionStatement::Show { name: None } => {
             let all = "SELECT name, pg_catalog.current_setting(name) AS setting, short_desc AS description \
                        FROM pg_catalog.pg_settings";
-            return Ok(syntax::parse(all)?.pop());
+            return Ok(sql_syntax::parse(all)?.pop());
         }
         SessionStatement::Notify { channel, payload } => {
             format!("pg_notify({}, {})", quote_literal(channel), quote_literal(payload))
         }
         _ => return Ok(None),
     };
-    Ok(syntax::parse(&format!("SELECT pg_catalog.{call}"))?.pop())
+    Ok(sql_syntax::parse(&format!("SELECT pg_catalog.{call}"))?.pop())
 }
 
 /// Whether only the session itself can run a statement.
@@ -147,7 +147,7 @@ pub(super) fn planned(
     if let Some(planned) = known {
         return Ok(planned);
     }
-    let mut statements = syntax::cancellable(|| syntax::parse(text))?;
+    let mut statements = sql_syntax::cancellable(|| sql_syntax::parse(text))?;
     let (Some(given), true) = (statements.pop(), statements.is_empty()) else {
         return Err(SqlError::not_built("several statements in one of PL/pgSQL"));
     };

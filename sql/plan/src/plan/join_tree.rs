@@ -5,9 +5,9 @@ use super::decorrelate::{Decorrelated, SemiJoin};
 use super::key_subquery::comparison;
 use super::size::join::{Edge, UNKNOWN_ROWS, edge, key_column, rows_of_item, selectivity, share_joined};
 use super::{Estimator, ItemSizes, ranges_read};
-use crate::Result;
-use crate::ir::{ColumnRef, Expr, FromIndex, FromItem, Properties, Query, Rewrite};
 use rustc_hash::FxHashMap;
+use sql_catalog::ir::{ColumnRef, Expr, FromIndex, FromItem, Properties, Query, Rewrite};
+use sql_types::Result;
 
 /// Below so many rows an inner join keeps the order of the item that is written first.
 const FEW_ROWS: f64 = 10_000.0;

@@ -1,10 +1,10 @@
 //! Uncorrelated subqueries whose results can choose the keys that a table is read by.
 
-use crate::catalog::Descriptor;
-use crate::ir::{Cte, CteBody, Expr, ExprKind, FromKind, Query, RowCompareOp, Subquery, SubqueryKind};
-use crate::registry::{OperatorRow, Registry};
-use crate::types::TypeRef;
-use crate::{Oid, Result, SqlError};
+use sql_catalog::catalog::Descriptor;
+use sql_catalog::ir::{Cte, CteBody, Expr, ExprKind, FromKind, Query, RowCompareOp, Subquery, SubqueryKind};
+use sql_types::registry::{OperatorRow, Registry};
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result, SqlError};
 
 /// The column, the subquery and whether it is a list, if a conjunct of the query's filter compares a key with a
 /// subquery that can run first.

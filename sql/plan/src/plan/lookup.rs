@@ -1,14 +1,15 @@
 //! The access path of a lookup join: a table is read by the keys that the other side of a join turned out to have.
 
+use sql_catalog::ir::{ColumnRef, Expr, ExprKind, FromIndex, rewrite};
+use sql_types::registry::{OperatorRow, Registry};
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError};
+
 use super::cost::{FETCH, SEEK};
 use super::in_list;
 use crate::expr::compile;
-use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex, rewrite};
 use crate::plan::table_read::slot_of;
 use crate::plan::{Access, Contents, KeyList, Reached, ReaderKind, TableRead, reach_cheapest};
-use crate::registry::{OperatorRow, Registry};
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError};
 
 /// A lookup that costs less, about a millisecond, is preferred to a scan of columns: those may not be in memory.
 const SHORT: f64 = 10_000.0;

@@ -1,17 +1,18 @@
 //! Mixed plans: in a query that the batch executor runs, the row executor computes the joins that it is cheaper for. Their rows
 //! are handed over as those of a WITH query.
 
+use sql_bind::bind::conjuncts_of;
+use sql_catalog::ir::expand::FIRST_MADE;
+use sql_catalog::ir::{CteBody, Expr, FromItem, FromKind, GivenSlot, JoinKind, Properties, Query, Rewrite};
+use sql_types::Result;
+
 use super::choose::executor;
 use super::cost::SMALL_JOB;
 use super::nested::{Sizes, all_of, has_call, is_computable};
 use super::pull_up::{enclose, expand_joins, rows_reached};
 use super::query::{QueryPlan, RowRun};
 use super::size::rows_of;
-use crate::Result;
-use crate::bind::conjuncts_of;
 use crate::expr::EvalContext;
-use crate::ir::expand::FIRST_MADE;
-use crate::ir::{CteBody, Expr, FromItem, FromKind, GivenSlot, JoinKind, Properties, Query, Rewrite};
 use crate::table::TableCodec;
 
 /// Joins of one statement that are planned for the row executor.

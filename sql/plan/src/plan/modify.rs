@@ -28,18 +28,9 @@ use super::custom::with_values;
 use super::prepare::PlanContext;
 use super::select::{is_scalar, plan_select, wanted_columns};
 use super::table_read::{choose, slot_of};
-use crate::bind::{self, ParamTypes};
-use crate::catalog::{Column, Identity, TableDescriptor, Trigger};
 use crate::expr::{Compiled, EvalContext, compile};
-use crate::ir::{
-    Arbiter, ColumnRef, ConflictAction, Expr, ExprKind, FromIndex, InsertSource, Modify, ModifyKind,
-    OnConflict, OutputColumn, Overriding, Query, TABLE_OID, XMAX, rewrite,
-};
 use crate::plan::QueryPlan;
 use crate::table::{PartitionConstraint, TableCodec};
-use crate::types::TypeRef;
-use crate::words::TriggerTiming;
-use crate::{Oid, Result, SqlError, SqlState};
 pub use by_query::Around;
 use by_query::Elsewhere;
 pub(crate) use by_query::given;
@@ -54,6 +45,15 @@ use foreign_key::{referenced_by, references};
 pub use merge::{MergeSource, MergeStep, MergeStepAction};
 pub use partition_tree::{ChildTable, PartitionTreePlan};
 pub use row_check::RowCheckPlan;
+use sql_bind::bind::{self, ParamTypes};
+use sql_catalog::catalog::{Column, Identity, TableDescriptor, Trigger};
+use sql_catalog::ir::{
+    Arbiter, ColumnRef, ConflictAction, Expr, ExprKind, FromIndex, InsertSource, Modify, ModifyKind,
+    OnConflict, OutputColumn, Overriding, Query, TABLE_OID, XMAX, rewrite,
+};
+use sql_syntax::words::TriggerTiming;
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result, SqlError, SqlState};
 pub use stages::RowStage;
 pub(super) use stages::over_cte;
 use std::borrow::Cow;
@@ -582,7 +582,7 @@ impl RowCompiler<'_> {
         let mut params = ParamTypes::declared(&[]);
         let mut bind_cx = self.cx.bind_context(&mut params);
         let mut expr = bind::bind_expr_text(&mut bind_cx, text, Some(self.table), Some(want))?;
-        crate::ir::expand::expand_own_row(&mut expr, self.table, &self.cx.catalog)?;
+        sql_catalog::ir::expand::expand_own_row(&mut expr, self.table, &self.cx.catalog)?;
         Ok(expr)
     }
 

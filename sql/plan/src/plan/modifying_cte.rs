@@ -8,12 +8,12 @@ use super::PlanKind;
 use super::choose::{Reader, plan_query};
 use super::modify::{Around, Effect, ModifyPlan, RowExprs, RowStage, given, over_cte, plan_modify};
 use super::prepare::PlanContext;
-use crate::Result;
-use crate::ir::{
+use crate::plan::QueryPlan;
+use sql_catalog::ir::{
     Bound, ColumnRef, Cte, CteBody, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind,
     Modify, OutputColumn, Query, Rewrite, Target,
 };
-use crate::plan::QueryPlan;
+use sql_types::Result;
 use std::collections::BTreeSet;
 
 /// The parts in their order, the statement itself among them.

@@ -11,10 +11,10 @@ use super::select::wanted_columns;
 use super::size::Contents;
 use super::table_read::{depends_on_rows, slot_of};
 use crate::expr::{Compiled, compile};
-use crate::ir::{CastKind, Distinct, Expr, ExprKind, FromIndex, Query, SortKey};
 use crate::table::{IndexSource, TableCodec, VectorIndex};
-use crate::{Oid, Result, SqlError};
 use sql_ann::Metric;
+use sql_catalog::ir::{CastKind, Distinct, Expr, ExprKind, FromIndex, Query, SortKey};
+use sql_types::{Oid, Result, SqlError};
 use std::sync::Arc;
 
 /// The cost of one pass over the nearest lists of an index.

@@ -51,16 +51,18 @@ use super::access::TableRead;
 use super::cost::{BATCH_JOIN, BATCH_START, LARGE_TABLE, UNCACHED_ROW};
 use super::order::{CallOrder, is_sortable};
 use super::pull_up::{merge_locked_tables, pull_up};
-use crate::bind::conjuncts_of;
-use crate::catalog::CatalogSnapshot;
 use crate::expr::{Compiled, EvalContext, compile};
-use crate::ir::{CastKind, Distinct, Expr, ExprKind, FromKind, Properties, Query, Rewrite, SortKey, rewrite};
 use crate::table::{TableCodec, VectorIndex};
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState, functions};
 use from::Join;
 use locking::LockedBelowLimit;
 use planner::{Demand, Planner};
+use sql_bind::bind::conjuncts_of;
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::ir::{
+    CastKind, Distinct, Expr, ExprKind, FromKind, Properties, Query, Rewrite, SortKey, rewrite,
+};
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::{Arc, OnceLock};
 use subplans::SubPlanBuilder;
 
@@ -470,7 +472,7 @@ pub(super) fn is_computable(expr: &Expr, query: &Query) -> bool {
             ExprKind::Aggregate(call) => {
                 // Direct arguments are evaluated with each row, which lacks the nulls of a grouping set.
                 let has_args = query.grouping_sets.is_none() || call.direct.is_empty();
-                query.is_grouped() && has_args && functions::aggregate(call.function).is_some()
+                query.is_grouped() && has_args && sql_functions::aggregate(call.function).is_some()
             }
             ExprKind::Window(call) => window::is_supported(call, query),
             ExprKind::Grouping(_) => query.grouping_sets.is_some(),

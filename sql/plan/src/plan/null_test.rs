@@ -1,7 +1,7 @@
 //! `IS NULL` and `count` ask only whether a value is there. A column that nothing else reads needs no out-of-line value fetched.
 
-use crate::ir::{Expr, ExprKind};
-use crate::registry::{Registry, TypeKind};
+use sql_catalog::ir::{Expr, ExprKind};
+use sql_types::registry::{Registry, TypeKind};
 
 /// Whether a value cannot be a row, which `IS NULL` tests field by field.
 pub(super) fn has_base_type(e: &Expr) -> bool {

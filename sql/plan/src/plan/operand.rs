@@ -2,8 +2,8 @@
 
 use super::prefix::PatternSyntax;
 use crate::expr::{Compiled, EvalContext};
-use crate::types::Datum;
-use crate::{Oid, Result};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result};
 use storage::key::ColumnOrder;
 
 const MICROS_PER_DAY: i64 = 86_400_000_000;

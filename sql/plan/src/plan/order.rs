@@ -1,12 +1,13 @@
 //! The order and the equality of rows, the same for both executors.
 
-use crate::catalog::keys::element_of;
-use crate::catalog::{CatalogSnapshot, key_kind};
-use crate::registry::Registry;
+use sql_catalog::catalog::keys::element_of;
+use sql_catalog::catalog::{CatalogSnapshot, key_kind};
+use sql_types::registry::Registry;
+use sql_types::types::scalar::is_oid_like;
+use sql_types::types::{Datum, TypeRef, format_type};
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use crate::table::push_item;
-use crate::types::scalar::is_oid_like;
-use crate::types::{Datum, TypeRef, format_type};
-use crate::{Oid, Result, SqlError, SqlState};
 
 pub use crate::expr::{CallOrder, compare_keys};
 

@@ -1,8 +1,8 @@
 //! A plan in one line, without any of its values: the executor, and how the row executor reaches its tables.
 
 use super::{InsertRows, ModifyAction, NestedPlan, Plan, PlanKind, TableRead};
-use crate::catalog::CatalogSnapshot;
 use crate::table::Through;
+use sql_catalog::catalog::CatalogSnapshot;
 use std::sync::Arc;
 
 const BY_COST: &str = "row, then batch if large";

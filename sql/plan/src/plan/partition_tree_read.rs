@@ -4,13 +4,13 @@ use super::Pruning;
 use super::access::TableRead;
 use super::nearest::Nearest;
 use super::table_read::{Wanted, choose};
-use crate::bind::conjuncts_of;
-use crate::catalog::{CatalogSnapshot, ColumnMap};
-use crate::ir::{Expr, ExprKind, FromIndex, SortKey, rewrite};
 use crate::table::TableCodec;
-use crate::{Oid, Result, SqlError};
 use parking_lot::RwLock;
 use rustc_hash::FxHashMap;
+use sql_bind::bind::conjuncts_of;
+use sql_catalog::catalog::{CatalogSnapshot, ColumnMap};
+use sql_catalog::ir::{Expr, ExprKind, FromIndex, SortKey, rewrite};
+use sql_types::{Oid, Result, SqlError};
 use std::sync::Arc;
 
 /// What is planned for a child table when it is first read: a plan costs nothing for those that never are.

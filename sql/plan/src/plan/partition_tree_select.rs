@@ -3,10 +3,10 @@
 use super::partition_tree_read::{ByChildTable, renumber};
 use super::select::plan_select;
 use super::{Pruning, SelectPlan};
-use crate::bind::conjuncts_of;
-use crate::catalog::{CatalogSnapshot, ColumnMap};
-use crate::ir::{FromIndex, FromItem, FromKind, Query, rewrite};
-use crate::{Oid, Result, SqlError};
+use sql_bind::bind::conjuncts_of;
+use sql_catalog::catalog::{CatalogSnapshot, ColumnMap};
+use sql_catalog::ir::{FromIndex, FromItem, FromKind, Query, rewrite};
+use sql_types::{Oid, Result, SqlError};
 use std::sync::Arc;
 
 #[derive(Debug)]

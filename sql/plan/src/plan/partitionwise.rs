@@ -3,17 +3,17 @@
 //! after some partitions.
 
 use super::prune::is_same_order;
-use crate::bind::conjuncts_of;
-use crate::catalog::{CatalogSnapshot, PartitionBound};
-use crate::info::SessionInfo;
-use crate::ir::{
+use crate::table::{IndexSource, Partitions};
+use rustc_hash::FxHashMap;
+use sql_bind::bind::conjuncts_of;
+use sql_catalog::catalog::{CatalogSnapshot, PartitionBound};
+use sql_catalog::ir::{
     Aggregate, CastKind, Distinct, Expr, ExprKind, FromIndex, FromItem, FromKind, JoinKind, Query, SortKey,
     rewrite,
 };
-use crate::registry::Registry;
-use crate::table::{IndexSource, Partitions};
-use crate::{Oid, Result};
-use rustc_hash::FxHashMap;
+use sql_state::info::SessionInfo;
+use sql_types::registry::Registry;
+use sql_types::{Oid, Result};
 use std::sync::Arc;
 
 #[derive(Debug)]

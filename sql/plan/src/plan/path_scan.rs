@@ -5,10 +5,10 @@
 //! - It is not bounded behind another path through the same array, since each may be matched by another element.
 //! - It is not bounded if it is sorted by. A row sorts by its first key, which need not be the one that matches.
 
-use crate::Result;
-use crate::functions::document::bounds::{Bounds, Interval, Intervals, intersection};
-use crate::functions::document::{Path, Sort};
 use crate::table::{IndexCodec, PathIndex};
+use sql_functions::document::bounds::{Bounds, Interval, Intervals, intersection};
+use sql_functions::document::{Path, Sort};
+use sql_types::Result;
 use storage::engine::{Direction, Span};
 use storage::key::{ColumnOrder, KeyWriter, SortOrder, prefix_end};
 

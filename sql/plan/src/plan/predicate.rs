@@ -1,15 +1,16 @@
 //! The predicates of one WHERE: what they read, and the order in which both executors evaluate them.
 
-use super::pull_up::count;
-use super::table_read::depends_on_rows;
-use crate::Oid;
-use crate::bind::conjuncts_of;
-use crate::ir::{
+use sql_bind::bind::conjuncts_of;
+use sql_catalog::ir::{
     BoolTest, CastKind, Expr, ExprKind, FromIndex, FromItem, FromKind, JoinKind, Query, Rewrite,
     RowCompareOp, SubqueryKind, rewrite,
 };
-use crate::registry::Registry;
-use crate::types::TypeRef;
+use sql_types::Oid;
+use sql_types::registry::Registry;
+use sql_types::types::TypeRef;
+
+use super::pull_up::count;
+use super::table_read::depends_on_rows;
 
 /// PostgreSQL's default `COST` of a user-defined function; a built-in one costs 1.
 const USER_FUNCTION_COST: usize = 100;

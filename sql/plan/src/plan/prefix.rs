@@ -1,7 +1,8 @@
 //! The text that all matches of a pattern begin with.
 
+use sql_types::Oid;
+
 use super::operand::End;
-use crate::Oid;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PatternSyntax {

@@ -5,14 +5,14 @@ use super::choose::{Reader, executor, plan_query};
 use super::modify::{Around, plan_modify};
 use super::modifying_cte::plan_parts;
 use super::{CatalogWrite, CostClass, FollowerSafe, Locks, Plan, PlanKind, RewrittenPlan, locks_of};
-use crate::bind::{self, BindContext, ParamTypes};
-use crate::catalog::CatalogSnapshot;
-use crate::info::SessionInfo;
-use crate::ir::{Bound, OutputColumn, Target};
-use crate::privilege::need;
-use crate::syntax::{Body, Statement};
-use crate::types::TypeRef;
-use crate::{Oid, Result, SqlError};
+use sql_bind::bind::{self, BindContext, ParamTypes};
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::ir::{Bound, OutputColumn, Target};
+use sql_catalog::privilege::need;
+use sql_state::info::SessionInfo;
+use sql_syntax::{Body, Statement};
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result, SqlError};
 use sqlparser::ast::Statement as Tree;
 use std::sync::Arc;
 
@@ -92,7 +92,7 @@ pub(crate) fn prepare_with(
         }
         Body::Ddl(_) | Body::OwnDdl(_) | Body::Access(_) | Body::Session(_) => {
             if let Body::OwnDdl(definition) = &statement.body
-                && let crate::syntax::DdlStatement::CreateTableAs(create) = &**definition
+                && let sql_syntax::DdlStatement::CreateTableAs(create) = &**definition
                 && matches!(create.query.body, Body::Bindable(_))
                 && create.query.has_params()
             {
@@ -171,7 +171,7 @@ pub(super) fn output_columns(targets: &[Target]) -> Vec<OutputColumn> {
     visible
         .map(|t| OutputColumn {
             name: t.name.clone(),
-            ty: crate::bind::output_type(&t.expr),
+            ty: sql_bind::bind::output_type(&t.expr),
             origin: t.origin,
         })
         .collect()

@@ -1,18 +1,18 @@
 //! EXECUTE of a prepared statement, as far as a session and a function share it.
 
 use super::{PlanContext, prepare};
-use crate::bind::{self, BindContext, ParamTypes, assignment_text};
-use crate::catalog::CatalogSnapshot;
 use crate::expr::{CallContext, EvalContext, compile};
-use crate::info::SessionInfo;
-use crate::info::objects::StatementEntry;
-use crate::ir::OutputColumn;
-use crate::quote::quote_literal;
-use crate::syntax::lexer::{end_of, offset_of, tokens};
-use crate::syntax::{self, Body, DdlStatement, Explain, SessionStatement, Statement};
-use crate::types::format::OutputFormat;
-use crate::types::{Datum, Io};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_bind::bind::{self, BindContext, ParamTypes, assignment_text};
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::ir::OutputColumn;
+use sql_state::info::SessionInfo;
+use sql_state::info::objects::StatementEntry;
+use sql_syntax::lexer::{end_of, offset_of, tokens};
+use sql_syntax::{Body, DdlStatement, Explain, SessionStatement, Statement};
+use sql_types::quote::quote_literal;
+use sql_types::types::format::OutputFormat;
+use sql_types::types::{Datum, Io};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Ident, Statement as Tree};
 use sqlparser::tokenizer::Token;
 use std::sync::Arc;
@@ -82,7 +82,7 @@ fn created_from(cx: &PlanContext, statement: &Statement) -> Result<Option<Statem
 fn revalidated(cx: &PlanContext, name: &str, args: &[String]) -> Result<(StatementEntry, Option<Statement>)> {
     let entry = cx.info.objects.statement(name)?;
     check_count(name, args.len(), entry.params.len())?;
-    let statement = syntax::parse(entry.source())?.pop();
+    let statement = sql_syntax::parse(entry.source())?.pop();
     if let Some(statement @ Statement { body: Body::Bindable(_), .. }) = &statement {
         let plan = prepare(cx, statement, &entry.params).map_err(SqlError::unplaced)?;
         check_result_type(entry.columns.as_deref(), plan.columns.as_deref())?;
@@ -91,7 +91,7 @@ fn revalidated(cx: &PlanContext, name: &str, args: &[String]) -> Result<(Stateme
 }
 
 fn parse_one(text: &str) -> Result<Statement> {
-    syntax::parse(text)?.pop().ok_or_else(|| SqlError::internal("no statement"))
+    sql_syntax::parse(text)?.pop().ok_or_else(|| SqlError::internal("no statement"))
 }
 
 /// Fails with 0A000 if a replanned statement has other columns.
@@ -145,7 +145,7 @@ pub fn constant(catalog: &CatalogSnapshot, info: &Arc<SessionInfo>, text: &str) 
     let mut params = ParamTypes::default();
     let search_path = &info.search_path;
     let mut cx = BindContext { catalog, search_path, session: info, params: &mut params };
-    let expr = syntax::with_expression(text, |tree| bind::bind_expr(&mut cx, text, tree, None, None))?;
+    let expr = sql_syntax::with_expression(text, |tree| bind::bind_expr(&mut cx, text, tree, None, None))?;
     let eval = EvalContext { call: CallContext::new(info, catalog), params: &[] };
     Ok((expr.ty.oid, compile(&expr, &|_| None)?.eval(&eval, &[])?))
 }

@@ -16,14 +16,14 @@ mod slots;
 pub use carried::carried_to;
 pub(super) use scale::is_same_order;
 
-use crate::catalog::CatalogSnapshot;
 use crate::expr::EvalContext;
-use crate::ir::{Expr, FromIndex, SortKey};
-use crate::{Oid, Result, SqlError};
 use clause::{ALWAYS, Predicate, Test, Values};
 use level::Level;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::ir::{Expr, FromIndex, SortKey};
+use sql_types::{Oid, Result, SqlError};
 use std::sync::Arc;
 
 /// Made when a statement is planned, evaluated each time that it runs: parameters and stable functions count.

@@ -25,19 +25,19 @@ pub(super) use push_down::{is_secured_table, push_into};
 pub(super) use secured::merge_locked_tables;
 pub use shared_cte::narrow_shared_ctes;
 
-use crate::bind::conjuncts_of;
-use crate::bind::same_expr;
-use crate::catalog::CatalogSnapshot;
-use crate::info::SessionInfo;
-use crate::ir::expand::expand_ranges;
-use crate::ir::{
+use push_down::push_predicates;
+use rustc_hash::FxHashMap;
+use sql_bind::bind::conjuncts_of;
+use sql_bind::bind::same_expr;
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::ir::expand::expand_ranges;
+use sql_catalog::ir::{
     ColumnRef, CteBody, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, JoinKind, Query, ROW_KEY,
     Rewrite, RowLock, Target, can_substitute, rewrite,
 };
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError};
-use push_down::push_predicates;
-use rustc_hash::FxHashMap;
+use sql_state::info::SessionInfo;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError};
 use std::cell::Cell;
 
 /// Where in FROM a query is located.

@@ -17,10 +17,10 @@ use super::nested::{Calls, NestedPlan, NestedQuery, NestedSource, Rewritten, Siz
 use super::size::{Contents, rows_of};
 use super::stable_calls::StableCalls;
 use crate::expr::{EvalContext, fold};
-use crate::ir::{FromKind, Query, rewrite};
-use crate::types::{Datum, order};
-use crate::{Oid, Result};
 use parking_lot::Mutex;
+use sql_catalog::ir::{FromKind, Query, rewrite};
+use sql_types::types::{Datum, order};
+use sql_types::{Oid, Result};
 use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 use std::sync::{Arc, OnceLock};
 

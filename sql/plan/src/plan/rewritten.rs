@@ -2,9 +2,9 @@
 
 use super::prepare::{PlanContext, plan_bound};
 use super::{CostClass, Plan, PlanKind, locks_of};
-use crate::ir::{Bound, OutputColumn, Rewritten};
-use crate::words::TriggerEvent;
-use crate::{Oid, Result};
+use sql_catalog::ir::{Bound, OutputColumn, Rewritten};
+use sql_syntax::words::TriggerEvent;
+use sql_types::{Oid, Result};
 use std::sync::Arc;
 
 #[derive(Debug)]

@@ -4,12 +4,12 @@
 //! `SYSTEM` leaves the last bits of a key out of the hash if the key ends in an integer. Neighboring rows then form a block, and a
 //! scan can seek from one sampled block to the next.
 
-use crate::Result;
 use crate::expr::{EvalContext, fold};
-use crate::ir::{Expr, ExprKind, FromKind, Query, SampleMethod, rewrite};
 use crate::table::TableCodec;
-use crate::types::Datum;
 use rustc_hash::FxHasher;
+use sql_catalog::ir::{Expr, ExprKind, FromKind, Query, SampleMethod, rewrite};
+use sql_types::Result;
+use sql_types::types::Datum;
 use std::hash::{Hash, Hasher};
 use storage::key::prefix_end;
 

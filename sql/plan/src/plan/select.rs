@@ -1,16 +1,17 @@
 //! SELECT in the row executor: rows of one table, filtered, projected, limited.
 
+use sql_catalog::catalog::{CatalogSnapshot, Descriptor};
+use sql_catalog::ir::{
+    ColumnRef, Distinct, Expr, ExprKind, FromIndex, FromItem, FromKind, Query, Rewrite, RowLock,
+};
+use sql_types::Result;
+
 use super::QueryPlan;
 use super::access::{Access, TableRead};
 use super::null_test::for_each_null_tested;
 use super::table_read::{Order, Wanted, choose_if, has_volatile, slot_of};
 use super::waiting::{needs_steps, sequence_calls, waits};
-use crate::Result;
-use crate::catalog::{CatalogSnapshot, Descriptor};
 use crate::expr::{Compiled, compile};
-use crate::ir::{
-    ColumnRef, Distinct, Expr, ExprKind, FromIndex, FromItem, FromKind, Query, Rewrite, RowLock,
-};
 use crate::table::TableCodec;
 
 /// A SELECT over one table, or over no table at all.

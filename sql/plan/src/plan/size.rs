@@ -15,15 +15,15 @@ pub(super) use item::rows_of_function;
 pub use join::ItemSizes;
 pub(crate) use named::Named;
 
-use crate::Result;
-use crate::catalog::{CatalogSnapshot, ColumnMap, TableDescriptor};
 use crate::expr::{Compiled, EvalContext};
-use crate::ir::{Expr, ExprKind, FromIndex};
 use crate::plan::{Access, TableRead};
-use crate::statistics::{ColumnStatistics, Equality, StatisticsStore, TARGET, TableStatistics};
 use crate::table::{IndexCodec, IndexSource, TableCodec};
-use crate::types::Datum;
 use rustc_hash::FxHashMap;
+use sql_catalog::catalog::{CatalogSnapshot, ColumnMap, TableDescriptor};
+use sql_catalog::ir::{Expr, ExprKind, FromIndex};
+use sql_catalog::statistics::{ColumnStatistics, Equality, StatisticsStore, TARGET, TableStatistics};
+use sql_types::Result;
+use sql_types::types::Datum;
 use std::sync::Arc;
 use txn::ReadView;
 

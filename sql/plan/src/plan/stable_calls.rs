@@ -7,19 +7,20 @@
 //! So is a subquery without FROM under OR, as in `owner = (SELECT current_setting('app.user')::int) OR …`. Elsewhere, or if it cannot
 //! fail, it is read first anyway (`nested::lift`).
 
+use sql_bind::bind::same_expr;
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::ir::{
+    CteBody, Distinct, Expr, ExprKind, FromItem, FromKind, Query, Rewrite, SubqueryKind, rewrite,
+};
+use sql_types::{Oid, Result};
+
 use super::call::CallPlan;
 use super::key_subquery::readers;
 use super::nested::parameter;
 use super::never_fails;
 use super::query::QueryPlan;
 use super::select::{is_one_select, is_scalar};
-use crate::bind::same_expr;
-use crate::catalog::CatalogSnapshot;
 use crate::expr::{Compiled, EvalContext, compile};
-use crate::ir::{
-    CteBody, Distinct, Expr, ExprKind, FromItem, FromKind, Query, Rewrite, SubqueryKind, rewrite,
-};
-use crate::{Oid, Result};
 
 /// A query has at most this many such calls. Further ones stay in their places.
 const MAX_CALLS: usize = 64;

@@ -24,14 +24,16 @@ use super::custom::{
 use super::predicate::{conjunction, guards_first};
 use super::size::Contents;
 use super::{DistanceScan, TermSearch};
-use crate::bind::{conjuncts_of, same_over};
-use crate::catalog::IndexState;
 use crate::expr::{Compiled, compile};
-use crate::ir::{CastKind, ColumnRef, Expr, ExprKind, FromIndex, Properties, Rewrite, SortKey, rewrite};
 use crate::table::{IndexExpr, IndexSource, TableCodec};
-use crate::types::TypeRef;
-use crate::{Oid, Result, SqlError};
 use smallvec::SmallVec;
+use sql_bind::bind::{conjuncts_of, same_over};
+use sql_catalog::catalog::IndexState;
+use sql_catalog::ir::{
+    CastKind, ColumnRef, Expr, ExprKind, FromIndex, Properties, Rewrite, SortKey, rewrite,
+};
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result, SqlError};
 use std::mem::discriminant;
 use std::sync::Arc;
 use storage::key::ColumnOrder;

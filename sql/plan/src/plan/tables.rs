@@ -2,12 +2,12 @@
 //! waited for a table sees the holder's changes.
 
 use super::{ModifyAction, ModifyPlan, PlanKind};
-use crate::Oid;
-use crate::bind::body::leaves_trace;
-use crate::catalog::{Descriptor, NEXTVAL, ReferentialAction, TableDescriptor};
-use crate::ir::{Bound, CteBody, Expr, ExprKind, FromIndex, FromKind, Modify, Query};
-use crate::registry::Registry;
-use crate::words::LockStrength;
+use sql_bind::bind::body::leaves_trace;
+use sql_catalog::catalog::{Descriptor, NEXTVAL, ReferentialAction, TableDescriptor};
+use sql_catalog::ir::{Bound, CteBody, Expr, ExprKind, FromIndex, FromKind, Modify, Query};
+use sql_syntax::words::LockStrength;
+use sql_types::Oid;
+use sql_types::registry::Registry;
 use txn::{LockObject, TableMode};
 
 /// A table in a plan.

@@ -1,15 +1,16 @@
 //! The predicates of a filter that an inverted index can find candidates for. It guarantees none of them when it is planned. Most
 //! text searches turn out to be exact once their operands are known, and their candidates then need no recheck.
 
+use sql_catalog::ir::{CastKind, Expr, ExprKind, FromIndex};
+use sql_functions::trigram;
+use sql_types::Result;
+use sql_types::registry::Registry;
+use sql_types::types::Datum;
+
 use super::cost::{CALL, RECHECK};
 use super::table_read::{comparable, depends_on_rows, slot_of};
-use crate::Result;
 use crate::expr::{Compiled, EvalContext, compile};
-use crate::functions::trigram;
-use crate::ir::{CastKind, Expr, ExprKind, FromIndex};
-use crate::registry::Registry;
 use crate::table::{Class, IndexSource, InvertedColumn, MAX_OF_ALL, Operator, Search, Side, TableCodec};
-use crate::types::Datum;
 
 /// The items of `operator ANY (array)` up to which an index is searched: it follows all their terms side by side.
 const MAX_OPERANDS: usize = 64;

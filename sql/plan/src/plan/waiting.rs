@@ -2,12 +2,13 @@
 //! it is evaluated, and a sleep, an advisory lock or a `setval` is finished after it. Where that would show, the expression
 //! `needs_steps`: an executor then evaluates it one call at a time.
 
+use sql_catalog::catalog::NEXTVAL;
+use sql_catalog::ir::{ColumnRef, Expr, ExprKind, Properties, rewrite};
+use sql_types::registry::Registry;
+use sql_types::{Oid, Result};
+
 use super::table_read::has_volatile;
-use crate::catalog::NEXTVAL;
 use crate::expr::{Compiled, compile};
-use crate::ir::{ColumnRef, Expr, ExprKind, Properties, rewrite};
-use crate::registry::Registry;
-use crate::{Oid, Result};
 
 /// Prefixes of the functions that leave a wait or a write to their statement.
 const DEFERRING: [&str; 4] = ["pg_advisory_lock", "pg_advisory_xact_lock", "pg_sleep", "setval"];

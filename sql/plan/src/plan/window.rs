@@ -2,12 +2,12 @@
 
 use super::frame::FrameSpec;
 use super::order::CallOrder;
-use crate::functions::AggregateKernel;
-use crate::ir::rewrite::{self, fingerprint};
-use crate::ir::{Expr, ExprKind, Query, WindowCall, WindowSpec};
-use crate::registry::Registry;
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError};
+use sql_catalog::ir::rewrite::{self, fingerprint};
+use sql_catalog::ir::{Expr, ExprKind, Query, WindowCall, WindowSpec};
+use sql_functions::AggregateKernel;
+use sql_types::registry::Registry;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError};
 use std::sync::Arc;
 
 /// The calls refer to the values that they read of a row by position. These are the partition keys, then the sort keys, then each

@@ -1,9 +1,9 @@
 //! What logical replication asks of the writers of a table.
 
-use crate::bind::{TextKind, stored_mentions};
-use crate::catalog::{CatalogSnapshot, PublishedAs, TableDescriptor, TablespaceDescriptor};
-use crate::words::{ReplicaIdentity, TriggerEvent};
-use crate::{Result, SqlError, SqlState};
+use sql_bind::bind::{TextKind, stored_mentions};
+use sql_catalog::catalog::{CatalogSnapshot, PublishedAs, TableDescriptor, TablespaceDescriptor};
+use sql_syntax::words::{ReplicaIdentity, TriggerEvent};
+use sql_types::{Result, SqlError, SqlState};
 
 #[derive(Debug)]
 pub struct TableCapture {

@@ -15,16 +15,16 @@
 use super::covering::Included;
 use super::index::{IndexCodec, IndexPart, IndexSource, source_of};
 use super::index_expr::IndexExpr;
-use crate::bind::{is_text, output_type};
-use crate::catalog::keys::second_prefix;
-use crate::catalog::{AccessMethod, CatalogSnapshot, IndexColumn, IndexDescriptor, TableDescriptor};
 use crate::expr::{CallContext, EvalContext};
-use crate::info::SessionInfo;
-use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex};
-use crate::types::record::{NESTED_END, NESTED_START};
-use crate::types::{Datum, TypeRef};
-use crate::words::Deferral;
-use crate::{Oid, Result};
+use sql_bind::bind::{is_text, output_type};
+use sql_catalog::catalog::keys::second_prefix;
+use sql_catalog::catalog::{AccessMethod, CatalogSnapshot, IndexColumn, IndexDescriptor, TableDescriptor};
+use sql_catalog::ir::{ColumnRef, Expr, ExprKind, FromIndex};
+use sql_state::info::SessionInfo;
+use sql_syntax::words::Deferral;
+use sql_types::types::record::{NESTED_END, NESTED_START};
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result};
 use storage::key::KeyKind;
 
 /// The key that stands for a value in keys and their lookups, if values with different bytes can be equal.

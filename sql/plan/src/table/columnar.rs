@@ -1,9 +1,9 @@
 //! The options of a table's columnar copy, and the names of its columns there.
 
 use super::TableCodec;
-use crate::catalog::TableDescriptor;
-use crate::{Oid, Result, SqlError, SqlState};
 use rustc_hash::FxHasher;
+use sql_catalog::catalog::TableDescriptor;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::hash::{Hash, Hasher};
 use std::ops::RangeInclusive;
 use storage::segment::ColumnId;

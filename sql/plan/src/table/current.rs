@@ -3,10 +3,10 @@
 //! A row keeps an enum's label by its OID, and of a value of a row type one slot for each attribute that
 //! there was, without names. So both outlive ALTER TYPE and ALTER TABLE.
 
-use crate::Oid;
-use crate::catalog::{CatalogSnapshot, Descriptor, TypeDefinition};
-use crate::types::{ArrayValue, Datum, EnumLabels, Record, RowShape, TypeRef};
 use rustc_hash::FxHasher;
+use sql_catalog::catalog::{CatalogSnapshot, Descriptor, TypeDefinition};
+use sql_types::Oid;
+use sql_types::types::{ArrayValue, Datum, EnumLabels, Record, RowShape, TypeRef};
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 

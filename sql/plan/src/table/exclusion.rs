@@ -4,15 +4,16 @@
 //! not overlap. So the rows that may conflict with a new one lie together, as in `EXCLUDE USING gist (room WITH =,
 //! during WITH &&)`: by room, and in each by the begin of `during`. What has no order is compared row by row.
 
+use sql_bind::bind::bind_operator;
+use sql_catalog::catalog::keys::plain_kind_of;
+use sql_catalog::catalog::{CatalogSnapshot, IndexColumn, IndexDescriptor, TableDescriptor, key_kind};
+use sql_types::quote::quote_identifier;
+use sql_types::registry::Registry;
+use sql_types::types::{self, Datum, RangeValue, TypeRef};
+use sql_types::{Oid, Result, SqlError};
+
 use super::index_expr::IndexExpr;
-use crate::bind::bind_operator;
-use crate::catalog::keys::plain_kind_of;
-use crate::catalog::{CatalogSnapshot, IndexColumn, IndexDescriptor, TableDescriptor, key_kind};
 use crate::expr::{Compiled, EvalContext, compile};
-use crate::quote::quote_identifier;
-use crate::registry::Registry;
-use crate::types::{self, Datum, RangeValue, TypeRef};
-use crate::{Oid, Result, SqlError};
 
 /// The constraint, compiled.
 #[derive(Clone, Debug)]

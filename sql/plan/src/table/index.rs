@@ -10,13 +10,13 @@ use super::path_index::PathIndex;
 use super::shadow_table::{Part, ShadowTable};
 use super::stale_index::{DECLARED_COLLATIONS, is_stale};
 use super::value::push_key;
-use crate::catalog::keys::{entries_prefix, key_kind_of};
-use crate::catalog::{CatalogSnapshot, IndexColumn, IndexDescriptor, IndexState, TableDescriptor};
 use crate::expr::EvalContext;
-use crate::types::{Datum, TypeRef};
-use crate::words::Deferral;
-use crate::{Oid, Result, SqlError};
 use smallvec::SmallVec;
+use sql_catalog::catalog::keys::{entries_prefix, key_kind_of};
+use sql_catalog::catalog::{CatalogSnapshot, IndexColumn, IndexDescriptor, IndexState, TableDescriptor};
+use sql_syntax::words::Deferral;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError};
 use std::sync::Arc;
 use storage::engine::Span;
 use storage::key::{ColumnOrder, KeyDatum, KeyKind, KeyReader, KeyWriter, Nulls, SortOrder, prefix_span};
@@ -183,7 +183,7 @@ impl IndexCodec {
         }
         for expr in exprs {
             expr.bound.walk(&mut |e| {
-                if let crate::ir::ExprKind::Column(read) = e.kind {
+                if let sql_catalog::ir::ExprKind::Column(read) = e.kind {
                     columns.extend(usize::try_from(read.column - 1).ok());
                 }
             });

@@ -1,14 +1,15 @@
 //! The expressions of indexes, their predicates and partition keys: how they are computed, and how a query's are recognized.
 
+use sql_bind::bind::body::bind_stored_calling;
+use sql_bind::bind::{bind_stored_expr, conjuncts_of, is_implied, is_text, same_over, with_times_read};
+use sql_catalog::catalog::{CatalogSnapshot, IndexDescriptor, TableDescriptor};
+use sql_catalog::ir::{CastKind, Expr, ExprKind, FromIndex, rewrite};
+use sql_state::info::SessionInfo;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result};
+
 use super::stale_index::WRITER_TIME_LITERALS;
-use crate::bind::body::bind_stored_calling;
-use crate::bind::{bind_stored_expr, conjuncts_of, is_implied, is_text, same_over, with_times_read};
-use crate::catalog::{CatalogSnapshot, IndexDescriptor, TableDescriptor};
 use crate::expr::{CallContext, Compiled, EvalContext, compile, fold};
-use crate::info::SessionInfo;
-use crate::ir::{CastKind, Expr, ExprKind, FromIndex, rewrite};
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result};
 
 /// An expression over the table's row (range 0), to match with a query's and to run.
 #[derive(Clone, Debug)]
@@ -34,7 +35,7 @@ impl IndexExpr {
         catalog: &CatalogSnapshot,
     ) -> Result<IndexExpr> {
         let mut bound = bind_stored_expr(catalog, text, Some(table), want)?;
-        crate::ir::expand::expand_own_row(&mut bound, table, catalog)?;
+        sql_catalog::ir::expand::expand_own_row(&mut bound, table, catalog)?;
         IndexExpr::of_bound(bound, table)
     }
 
@@ -48,7 +49,7 @@ impl IndexExpr {
         catalog: &CatalogSnapshot,
     ) -> Result<IndexExpr> {
         let mut bound = bind_stored_calling(catalog, text, table, want)?;
-        crate::ir::expand::expand_own_row(&mut bound, table, catalog)?;
+        sql_catalog::ir::expand::expand_own_row(&mut bound, table, catalog)?;
         let own =
             IndexExpr::of_bound(bound, table)?.in_version_of(index, table)?.with_folded_forms(catalog)?;
         if !rewrite::any(&own.computed, &names_configuration) {

@@ -19,13 +19,13 @@
 //! one where they are null.
 
 use super::value::{any_from_key, push_key};
-use crate::catalog::CatalogSnapshot;
-use crate::catalog::keys::{element_of, key_kind_of};
-use crate::registry::Registry;
-use crate::types::json::Json;
-use crate::types::text::{char_byte, char_recv};
-use crate::types::{ArrayDim, ArrayValue, Bound, Datum, RangeValue, Record, TypeRef, jsonb, range};
-use crate::{Oid, Result, SqlError};
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::catalog::keys::{element_of, key_kind_of};
+use sql_types::registry::Registry;
+use sql_types::types::json::Json;
+use sql_types::types::text::{char_byte, char_recv};
+use sql_types::types::{ArrayDim, ArrayValue, Bound, Datum, RangeValue, Record, TypeRef, jsonb, range};
+use sql_types::{Oid, Result, SqlError};
 use std::sync::Arc;
 use storage::key::{ColumnOrder, KeyDatum, KeyKind, KeyReader, KeyWriter};
 
@@ -302,8 +302,8 @@ impl KeyDecoder<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::types::{Io, compare};
     use proptest::prelude::*;
+    use sql_types::types::{Io, compare};
 
     /// Texts of which many are equal, close, or one the beginning of the other.
     const TYPES: &[(Oid, &[&str])] = &[

@@ -8,10 +8,10 @@
 
 use super::codec::{TableCodec, row_too_big};
 use super::value::phys_kind;
-use crate::catalog::TableDescriptor;
-use crate::catalog::keys::out_of_line_prefix;
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::catalog::TableDescriptor;
+use sql_catalog::catalog::keys::out_of_line_prefix;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::LazyLock;
 use storage::row::{Compression, MAX_ROW, PhysKind, Pointer, full_length, has_pointers, pointers};
 
@@ -154,8 +154,8 @@ impl TableCodec {
                 Datum::Bytes(bytes) => return bytes.len() >= self.out_of_line.threshold,
                 // ALTER TYPE may have dropped the attribute that made it large.
                 Datum::Array(_) | Datum::Record(_) if ty >= Oid::FIRST_USER => return true,
-                value if ty >= Oid::FIRST_USER => crate::types::opaque::encode(value, &mut stored),
-                value => crate::types::send(ty, value, &mut stored),
+                value if ty >= Oid::FIRST_USER => sql_types::types::opaque::encode(value, &mut stored),
+                value => sql_types::types::send(ty, value, &mut stored),
             }
             stored.len() >= self.out_of_line.threshold
         };

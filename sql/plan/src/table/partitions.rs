@@ -11,15 +11,15 @@ pub use partition_constraint::PartitionConstraint;
 use super::codec::position;
 use super::index::IndexSource;
 use super::index_expr::IndexExpr;
-use crate::catalog::{
+use crate::expr::{EvalContext, StoredCalls};
+use smallvec::SmallVec;
+use sql_catalog::catalog::{
     CatalogSnapshot, IndexColumn, RangeEdge, TableDescriptor, domain_row, function_oid_name,
 };
-use crate::expr::{EvalContext, StoredCalls};
-use crate::functions::{PARTITION_SEED, combine_hashes, typed_hash};
-use crate::registry::Registry;
-use crate::types::{self, Datum, TypeRef};
-use crate::{Oid, Result, SqlError};
-use smallvec::SmallVec;
+use sql_functions::{PARTITION_SEED, combine_hashes, typed_hash};
+use sql_types::registry::Registry;
+use sql_types::types::{self, Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError};
 use std::cmp::Ordering;
 use std::sync::Arc;
 

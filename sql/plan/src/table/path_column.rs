@@ -1,10 +1,10 @@
 //! Path columns: the values at a path of a jsonb column, as a column that a scan can read, cache and find in a segment.
 
 use super::TableCodec;
-use crate::Oid;
-use crate::quote::quote_standard;
-use crate::types::TypeRef;
-use crate::types::jsonb::Value;
+use sql_types::Oid;
+use sql_types::quote::quote_standard;
+use sql_types::types::TypeRef;
+use sql_types::types::jsonb::Value;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use storage::segment::ColumnId;
 

@@ -9,13 +9,13 @@
 
 use super::index::{Entries, Entry, IndexCodec, IndexPart, IndexSource};
 use super::index_expr::IndexExpr;
-use crate::Result;
-use crate::catalog::{CatalogSnapshot, TableDescriptor};
-use crate::functions::args::bytes;
-use crate::functions::document::{self, Path, key, keys};
-use crate::ir::{Expr, ExprKind};
-use crate::types::Datum;
-use crate::types::jsonb::{self, Value};
+use sql_catalog::catalog::{CatalogSnapshot, TableDescriptor};
+use sql_catalog::ir::{Expr, ExprKind};
+use sql_functions::args::bytes;
+use sql_functions::document::{self, Path, key, keys};
+use sql_types::Result;
+use sql_types::types::Datum;
+use sql_types::types::jsonb::{self, Value};
 use storage::engine::Span;
 use storage::key::KeyWriter;
 

@@ -8,14 +8,16 @@
 
 use super::collated::InexactKey;
 use super::index::source_of;
-use crate::bind::body::bind_stored_calling;
-use crate::bind::has_own_locale;
-use crate::catalog::feature::{Feature, INDEX_COLLATIONS, INDEX_EXPRESSIONS};
-use crate::catalog::stored_text::FUNCTION_OID_PREFIX;
-use crate::catalog::{CatalogSnapshot, Descriptor, FunctionDescriptor, IndexDescriptor, TableDescriptor};
-use crate::ir::{CastKind, Expr, ExprKind, ROW_COLLATION_KEY, rewrite};
-use crate::registry::Registry;
-use crate::{Oid, Result};
+use sql_bind::bind::body::bind_stored_calling;
+use sql_bind::bind::has_own_locale;
+use sql_catalog::catalog::feature::{Feature, INDEX_COLLATIONS, INDEX_EXPRESSIONS};
+use sql_catalog::catalog::stored_text::FUNCTION_OID_PREFIX;
+use sql_catalog::catalog::{
+    CatalogSnapshot, Descriptor, FunctionDescriptor, IndexDescriptor, TableDescriptor,
+};
+use sql_catalog::ir::{CastKind, Expr, ExprKind, ROW_COLLATION_KEY, rewrite};
+use sql_types::registry::Registry;
+use sql_types::{Oid, Result};
 use std::collections::BTreeSet;
 
 /// From this version on, entries follow the collations of fields, arguments and results.

@@ -1,9 +1,9 @@
 //! The counters of a table and its indexes. A codec keeps them, so that its readers and writers need not look for them.
 
 use super::TableCodec;
-use crate::Oid;
-use crate::info::SessionInfo;
-use crate::shared::stats::{RelationCount, RelationCounters, RelationKind};
+use sql_state::info::SessionInfo;
+use sql_state::shared::stats::{RelationCount, RelationCounters, RelationKind};
+use sql_types::Oid;
 use std::sync::Arc;
 
 #[derive(Debug)]

@@ -7,11 +7,12 @@
 //! | `xmax`, `cmin`, `cmax` | 0: nobody has deleted a version that is seen, and commands have no numbers |
 //! | `tableoid` | the table |
 
+use sql_catalog::catalog::ROW_COUNTER_BITS;
+use sql_catalog::ir::{CTID, TABLE_OID, XMIN};
+use sql_types::types::{Datum, tid};
+use sql_types::{Oid, Result};
+
 use super::TableCodec;
-use crate::catalog::ROW_COUNTER_BITS;
-use crate::ir::{CTID, TABLE_OID, XMIN};
-use crate::types::{Datum, tid};
-use crate::{Oid, Result};
 
 /// The value of a system column, by its number, of the row under `key`. `writer`: see `XMIN`.
 pub fn system_value(codec: &TableCodec, number: i16, key: &[u8], writer: u32) -> Result<Datum> {

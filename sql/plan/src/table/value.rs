@@ -22,12 +22,12 @@
 //! | other arrays, ranges, multiranges | bytes (binary format) | `nested` | no |
 
 use super::nested;
-use crate::catalog::key_kind;
-use crate::types::family::{is_binary, is_textual};
-use crate::types::scalar::is_oid_like;
-use crate::types::textsearch::Vector;
-use crate::types::{self, Datum, Interval, Numeric, NumericSign, TypeRef};
-use crate::{Oid, Result, SqlError};
+use sql_catalog::catalog::key_kind;
+use sql_types::types::family::{is_binary, is_textual};
+use sql_types::types::scalar::is_oid_like;
+use sql_types::types::textsearch::Vector;
+use sql_types::types::{self, Datum, Interval, Numeric, NumericSign, TypeRef};
+use sql_types::{Oid, Result, SqlError};
 use std::borrow::Cow;
 use storage::key::{ColumnOrder, DecimalClass, DecimalParts, KeyDatum, KeyWriter};
 use storage::row::{PhysKind, RowReader, RowWriter};
@@ -249,6 +249,6 @@ fn stored_text(bytes: &[u8]) -> Result<Datum> {
     }
     match std::str::from_utf8(bytes) {
         Ok(text) => Ok(Datum::text(text)),
-        Err(_) => Err(SqlError::new(crate::SqlState::DATA_CORRUPTED, "invalid text in a stored row")),
+        Err(_) => Err(SqlError::new(sql_types::SqlState::DATA_CORRUPTED, "invalid text in a stored row")),
     }
 }

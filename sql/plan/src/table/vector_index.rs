@@ -3,14 +3,14 @@
 
 use super::index::{IndexSource, source_of};
 use super::index_expr::IndexExpr;
-use crate::catalog::keys::{VectorDistance, vector_distance};
-use crate::catalog::{AccessMethod, CatalogSnapshot, IndexDescriptor, TableDescriptor};
 use crate::expr::EvalContext;
-use crate::info::SessionInfo;
-use crate::ir::{Expr, ExprKind};
-use crate::types::{Datum, TypeRef, vector};
-use crate::{Oid, Result};
 use sql_ann::{Effort, Metric};
+use sql_catalog::catalog::keys::{VectorDistance, vector_distance};
+use sql_catalog::catalog::{AccessMethod, CatalogSnapshot, IndexDescriptor, TableDescriptor};
+use sql_catalog::ir::{Expr, ExprKind};
+use sql_state::info::SessionInfo;
+use sql_types::types::{Datum, TypeRef, vector};
+use sql_types::{Oid, Result};
 
 /// pgvector's defaults for the option `lists` and for `hnsw.ef_search`.
 const DEFAULT_LISTS: u32 = 100;

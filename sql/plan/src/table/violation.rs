@@ -1,13 +1,14 @@
 //! Errors for rows that break a constraint of their table.
 
+use sql_catalog::catalog::{CatalogSnapshot, CheckConstraint, TableDescriptor, schema_name};
+use sql_catalog::privilege::disclosure::{Source, Viewer};
+use sql_state::info::SessionInfo;
+use sql_system::pgcatalog::index_columns;
+use sql_types::types::Datum;
+use sql_types::{Oid, SqlError, SqlState};
+
 use super::codec::text_of;
 use super::{IndexCodec, TableCodec};
-use crate::catalog::{CatalogSnapshot, CheckConstraint, TableDescriptor, schema_name};
-use crate::info::SessionInfo;
-use crate::pgcatalog::index_columns;
-use crate::privilege::disclosure::{Source, Viewer};
-use crate::types::Datum;
-use crate::{Oid, SqlError, SqlState};
 
 /// Reports 23502 for a column that has nulls already.
 pub fn contains_nulls(table: &TableDescriptor, column: usize) -> SqlError {

@@ -7,12 +7,13 @@
 
 use super::out_of_line::ValueSource;
 use super::read::{BLOCK_BYTES, BLOCK_ROWS, lookup, missing_row};
-use crate::expr::{CallContext, EvalContext};
-use crate::info::SessionInfo;
-use crate::plan::DistanceScan;
-use crate::table::{DistanceSearch, Inverted, NearestCell, TableCodec};
-use crate::types::Datum;
-use crate::{Result, txn_error};
+use sql_catalog::txn_error;
+use sql_plan::expr::{CallContext, EvalContext};
+use sql_plan::plan::DistanceScan;
+use sql_plan::table::{DistanceSearch, Inverted, NearestCell, TableCodec};
+use sql_state::info::SessionInfo;
+use sql_types::Result;
+use sql_types::types::Datum;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
 use std::sync::Arc;

@@ -13,10 +13,11 @@ use super::AscendingSearch;
 use super::postings::{Place, Postings};
 use super::read::missing_row;
 use super::term_spans::{CommonTerms, TermSpans};
-use crate::plan::{BoundSearch, TermSearch};
-use crate::table::{Inverted, Search, TableCodec};
-use crate::{Result, txn_error};
 use smallvec::SmallVec;
+use sql_catalog::txn_error;
+use sql_plan::plan::{BoundSearch, TermSearch};
+use sql_plan::table::{Inverted, Search, TableCodec};
+use sql_types::Result;
 use txn::{Key, KvBlock, Lookup, ReadView};
 
 /// Terms that a search follows side by side. Those beyond are taken to be in every row.

@@ -2,12 +2,12 @@
 //! SQL reads as tables of one row.
 
 use super::{large_object, sequence, slot_views};
-use crate::catalog::{CatalogSnapshot, VirtualTable, virtual_table_by_oid};
-use crate::info::SessionInfo;
 use crate::node::SqlNode;
-use crate::pgcatalog::{CatalogCx, CatalogRows, KeyValues, SequenceStates};
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError};
+use sql_catalog::catalog::{CatalogSnapshot, VirtualTable, virtual_table_by_oid};
+use sql_state::info::SessionInfo;
+use sql_system::pgcatalog::{CatalogCx, CatalogRows, KeyValues, SequenceStates};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use txn::ReadView;

@@ -3,10 +3,10 @@
 
 use super::ExecContext;
 use super::lock::lock_relation;
-use crate::catalog::CatalogSnapshot;
-use crate::ir::RowLock;
-use crate::plan::TableUse;
-use crate::{Oid, Result, SqlError};
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::ir::RowLock;
+use sql_plan::plan::TableUse;
+use sql_types::{Oid, Result, SqlError};
 use txn::{Isolation, TableMode, WaitPolicy};
 
 /// A child table that a query reads, locking its rows or not.

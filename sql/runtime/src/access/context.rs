@@ -2,12 +2,12 @@
 
 use super::Runner;
 use super::transaction::TxnHandle;
-use crate::SqlError;
-use crate::cancel::CancelToken;
-use crate::error::Notice;
-use crate::expr::CallContext;
-use crate::info::SessionInfo;
 use crate::node::SqlNode;
+use sql_catalog::cancel::CancelToken;
+use sql_plan::expr::CallContext;
+use sql_state::info::SessionInfo;
+use sql_types::SqlError;
+use sql_types::error::Notice;
 use std::sync::Arc;
 
 /// Everything one statement's execution may use.
@@ -21,7 +21,7 @@ pub struct ExecContext<'a> {
     pub depth: u16,
     pub runner: &'static dyn Runner,
     /// While DDL defers it: the objects whose new storage has yet to go to its regions.
-    pub unplaced: Option<Vec<crate::Oid>>,
+    pub unplaced: Option<Vec<sql_types::Oid>>,
 }
 
 impl ExecContext<'_> {

@@ -1,9 +1,9 @@
 //! How many rows a transaction has changed, by table. The tables' counters are updated when the transaction ends.
 
-use crate::info::SessionInfo;
-use crate::shared::stats::{RelationCount, RelationCounters};
-use crate::table::TableCodec;
 use rustc_hash::FxHashMap;
+use sql_plan::table::TableCodec;
+use sql_state::info::SessionInfo;
+use sql_state::shared::stats::{RelationCount, RelationCounters};
 use std::sync::Arc;
 
 #[derive(Clone, Copy, Debug)]

@@ -4,12 +4,12 @@
 use super::scroll::{CursorRows, Forward, stays};
 use super::transaction::OuterStatement;
 use super::{ExecContext, Progress, RowSink, Running, StoreSink};
-use crate::info::objects::SessionObjects;
-use crate::info::opened::{CursorState, cannot_run};
-use crate::plan::{Plan, PlanKind};
-use crate::syntax::FetchDirection;
-use crate::types::{Datum, RowShape};
-use crate::{Oid, Result, SqlError};
+use sql_plan::plan::{Plan, PlanKind};
+use sql_state::info::objects::SessionObjects;
+use sql_state::info::opened::{CursorState, cannot_run};
+use sql_syntax::FetchDirection;
+use sql_types::types::{Datum, RowShape};
+use sql_types::{Oid, Result, SqlError};
 use std::sync::Arc;
 use txn::TableMode;
 

@@ -8,14 +8,14 @@ pub mod packed;
 pub mod shared;
 pub mod triggers;
 
-use crate::plan::ForeignKeyPlan;
 use crate::resources::{Engine, HeldBytes};
-use crate::table::TableCodec;
-use crate::words::Deferral;
-use crate::{Oid, Result};
 use keys::{Cause, Missing, WaitingKeys};
 use parking_lot::Mutex;
 use shared::Shared;
+use sql_plan::plan::ForeignKeyPlan;
+use sql_plan::table::TableCodec;
+use sql_syntax::words::Deferral;
+use sql_types::{Oid, Result};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use triggers::{WaitingTrigger, WaitingTriggers};

@@ -6,14 +6,15 @@
 
 use super::TxnHandle;
 use super::read::{push_value, span_of, whole_key};
-use crate::expr::{CallContext, EvalContext};
-use crate::info::SessionInfo;
 use crate::node::SqlNode;
-use crate::plan::{Access, Bound, Derivation, KeyItems, ModifyAction, Plan, PlanKind, TableRead};
-use crate::table::{IndexSource, TableCodec};
-use crate::types::Datum;
-use crate::{Result, txn_error};
 use futures::future::BoxFuture;
+use sql_catalog::txn_error;
+use sql_plan::expr::{CallContext, EvalContext};
+use sql_plan::plan::{Access, Bound, Derivation, KeyItems, ModifyAction, Plan, PlanKind, TableRead};
+use sql_plan::table::{IndexSource, TableCodec};
+use sql_state::info::SessionInfo;
+use sql_types::Result;
+use sql_types::types::Datum;
 use storage::engine::Span;
 use storage::key::{ColumnOrder, prefix_end};
 use txn::{Key, LockMode, ReadView};

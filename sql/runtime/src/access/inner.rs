@@ -3,13 +3,13 @@
 use super::newest::Restart;
 use super::sink::AllRows;
 use super::{ExecContext, lock};
-use crate::bind::ParamTypes;
-use crate::expr::routine::shape_of;
-use crate::ir::OutputColumn;
-use crate::plan::{Plans, plan_inner};
-use crate::syntax::Fragment;
-use crate::types::Datum;
-use crate::{Result, SqlError};
+use sql_bind::bind::ParamTypes;
+use sql_catalog::ir::OutputColumn;
+use sql_plan::expr::routine::shape_of;
+use sql_plan::plan::{Plans, plan_inner};
+use sql_syntax::Fragment;
+use sql_types::types::Datum;
+use sql_types::{Result, SqlError};
 use txn::{Access, TxnOptions};
 
 /// What a statement gave.

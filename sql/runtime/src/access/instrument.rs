@@ -2,9 +2,9 @@
 //! transaction no clock is read. The statements of its functions and triggers are not measured.
 
 use super::ExecContext;
-use crate::Oid;
-use crate::plan::QueryPlan;
 use rustc_hash::FxHashMap;
+use sql_plan::plan::QueryPlan;
+use sql_types::Oid;
 use std::any::Any;
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -18,7 +18,7 @@ pub use functions::call;
 pub(crate) use open::{OpenObjects, Since};
 pub use shown::rows;
 
-use crate::{Oid, SqlError, SqlState};
+use sql_types::{Oid, SqlError, SqlState};
 
 /// `pg_largeobject`, by which comments on large objects are distinguished from others.
 pub(crate) const PG_LARGEOBJECT: Oid = Oid(2613);

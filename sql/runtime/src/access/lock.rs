@@ -5,16 +5,17 @@
 
 use super::ExecContext;
 use super::out_of_line::{ValueSource, latest_row};
-use crate::catalog::store::{descriptor_key, name_key};
-use crate::expr::EvalContext;
-use crate::info::SessionInfo;
-use crate::ir::{LockWait, RowLock};
-use crate::plan::{Plan, TableRead};
-use crate::table::TableCodec;
-use crate::types::Datum;
-use crate::words::LockStrength;
-use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use bytes::Bytes;
+use sql_catalog::catalog::store::{descriptor_key, name_key};
+use sql_catalog::ir::{LockWait, RowLock};
+use sql_catalog::txn_error;
+use sql_plan::expr::EvalContext;
+use sql_plan::plan::{Plan, TableRead};
+use sql_plan::table::TableCodec;
+use sql_state::info::SessionInfo;
+use sql_syntax::words::LockStrength;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use storage::Ts;
 use storage::key::split_table_prefix;
 use txn::{Key, LatestSource, LockMode, LockObject, Locked, TableMode, WaitPolicy, Writer};

@@ -1,10 +1,10 @@
 //! Scans of a path index, where a row may have several entries.
 
 use super::read::first_key;
-use crate::plan::PathScan;
-use crate::table::IndexCodec;
-use crate::{Result, SqlError, SqlState};
 use rustc_hash::FxHashSet;
+use sql_plan::plan::PathScan;
+use sql_plan::table::IndexCodec;
+use sql_types::{Result, SqlError, SqlState};
 use storage::engine::Span;
 use txn::{KvBlock, ReadView};
 

@@ -5,10 +5,10 @@
 
 use super::ExecContext;
 use super::lock::{await_table_schema, lock_tables};
-use crate::catalog::CatalogSnapshot;
 use crate::node::SqlNode;
-use crate::plan::Plan;
-use crate::{Result, SqlError};
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_plan::plan::Plan;
+use sql_types::{Result, SqlError};
 use std::sync::Arc;
 use storage::Ts;
 use txn::Isolation;

@@ -9,10 +9,11 @@
 
 use super::ExecContext;
 use super::out_of_line::ValueSource;
-use crate::expr::EvalContext;
-use crate::table::{IndexCodec, TableCodec};
-use crate::types::Datum;
-use crate::{Result, SqlState, txn_error};
+use sql_catalog::txn_error;
+use sql_plan::expr::EvalContext;
+use sql_plan::table::{IndexCodec, TableCodec};
+use sql_types::types::Datum;
+use sql_types::{Result, SqlState};
 use txn::{Key, ReadView};
 
 /// Recognizes the orphans of a sorted index.

@@ -3,14 +3,15 @@
 //! A value has to be read in the same way as its row: through the same view, or in its newest version.
 
 use super::ExecContext;
-use crate::catalog::feature::OUT_OF_LINE_VALUES;
-use crate::expr::EvalContext;
 use crate::node::SqlNode;
-use crate::plan::TableRead;
-use crate::table::{LargeValue, TableCodec, UNFETCHED, is_out_of_line};
-use crate::types::Datum;
-use crate::{Result, SqlError, txn_error};
 use bytes::Bytes;
+use sql_catalog::catalog::feature::OUT_OF_LINE_VALUES;
+use sql_catalog::txn_error;
+use sql_plan::expr::EvalContext;
+use sql_plan::plan::TableRead;
+use sql_plan::table::{LargeValue, TableCodec, UNFETCHED, is_out_of_line};
+use sql_types::types::Datum;
+use sql_types::{Result, SqlError};
 use std::borrow::Cow;
 use std::ops::Range;
 use storage::row::has_pointers;

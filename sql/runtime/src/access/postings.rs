@@ -3,7 +3,8 @@
 //! Each block is a scan of its own that begins at the row which is requested. Blocks grow while their entries are used and
 //! shrink while they are jumped over, so a common term beside a rare one costs a seek for each row of the rare one.
 
-use crate::{Result, txn_error};
+use sql_catalog::txn_error;
+use sql_types::Result;
 use std::cmp::Ordering;
 use storage::engine::{Direction, Span};
 use storage::key::prefix_end;

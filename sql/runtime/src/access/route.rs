@@ -1,11 +1,12 @@
 //! Where a query is to run: here, or on a follower (`phantom.read_from`).
 
+use sql_catalog::settings::ReadFrom;
+use sql_plan::expr::{CallContext, EvalContext};
+use sql_plan::plan::{Plan, PlanKind, Sizes, rows_of};
+use sql_types::Result;
+use sql_types::types::Datum;
+
 use super::ExecContext;
-use crate::Result;
-use crate::expr::{CallContext, EvalContext};
-use crate::plan::{Plan, PlanKind, Sizes, rows_of};
-use crate::settings::ReadFrom;
-use crate::types::Datum;
 
 /// Rows of its tables from which a query counts as large: the round trip to a follower costs little compared with reading them.
 const LARGE: f64 = 50_000.0;

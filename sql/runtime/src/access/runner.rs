@@ -3,12 +3,12 @@
 
 use super::variables::{Returned, Variables};
 use super::{ExecContext, Progress, RowSink};
-use crate::Oid;
-use crate::Result;
-use crate::functions::set::Rows as Values;
-use crate::plan::{Plan, TriggerPlan};
-use crate::types::Datum;
 use futures::future::BoxFuture;
+use sql_functions::set::Rows as Values;
+use sql_plan::plan::{Plan, TriggerPlan};
+use sql_types::Oid;
+use sql_types::Result;
+use sql_types::types::Datum;
 use std::sync::Arc;
 
 /// Runs what a statement has inside it, in its transaction.

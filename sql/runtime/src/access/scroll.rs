@@ -1,10 +1,10 @@
 //! Rows that a cursor keeps, and its position among them.
 
-use crate::Result;
 use crate::resources::StoreReader;
-use crate::syntax::FetchDirection;
-use crate::types::Datum;
-use crate::{SqlError, SqlState};
+use sql_syntax::FetchDirection;
+use sql_types::Result;
+use sql_types::types::Datum;
+use sql_types::{SqlError, SqlState};
 use std::ops::Range;
 
 /// What a FETCH has to do on a cursor that only moves forward.

@@ -1,7 +1,8 @@
 //! Many lookups in key order: by a scan beside them while they lie close together, singly otherwise.
 
-use crate::{Result, txn_error};
 use bytes::Bytes;
+use sql_catalog::txn_error;
+use sql_types::Result;
 use std::cmp::Ordering;
 use storage::engine::{Direction, Span};
 use txn::{KvBlock, ReadView, Scan};

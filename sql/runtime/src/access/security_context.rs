@@ -4,10 +4,10 @@
 //! - the bodies of SECURITY DEFINER functions, and with their settings those that have some.
 
 use super::ExecContext;
-use crate::catalog::FunctionDescriptor;
-use crate::info::SessionInfo;
-use crate::settings::{NoticeLevel, notice_level};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::catalog::FunctionDescriptor;
+use sql_catalog::settings::{NoticeLevel, notice_level};
+use sql_state::info::SessionInfo;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 
 impl ExecContext<'_> {

@@ -3,14 +3,14 @@
 //! ends.
 
 use super::ExecContext;
-use crate::catalog::{CatalogSnapshot, Descriptor, SequenceDescriptor, sequence_of};
-use crate::expr::{Compiled, EvalContext};
-use crate::info::SessionInfo;
 use crate::node::SqlNode;
-use crate::privilege::need::require_sequence;
-use crate::types::Datum;
-use crate::words::Privileges;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::catalog::{CatalogSnapshot, Descriptor, SequenceDescriptor, sequence_of};
+use sql_catalog::privilege::need::require_sequence;
+use sql_plan::expr::{Compiled, EvalContext};
+use sql_state::info::SessionInfo;
+use sql_syntax::words::Privileges;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::borrow::Cow;
 use txn::{Access, LockObject, TableMode};
 

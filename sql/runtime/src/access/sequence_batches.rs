@@ -1,11 +1,11 @@
 //! On a gateway, each value of a sequence costs a round trip. A statement that has taken many gets them in batches, and returns
 //! what is left when it ends. That leaves a gap only if another session has taken a value meanwhile.
 
-use crate::Result;
-use crate::catalog::SequenceDescriptor;
 use crate::node::SqlNode;
-use crate::shared::peers::MetaLeader;
 use parking_lot::Mutex;
+use sql_catalog::catalog::SequenceDescriptor;
+use sql_state::shared::peers::MetaLeader;
+use sql_types::Result;
 use std::collections::VecDeque;
 use std::sync::Arc;
 

@@ -1,10 +1,11 @@
 //! The destination of result rows.
 
+use sql_state::info::SessionInfo;
+use sql_types::Result;
+use sql_types::types::Datum;
+
 use super::ExecContext;
-use crate::Result;
-use crate::info::SessionInfo;
 use crate::resources::{Engine, RowStore, StoreReader};
-use crate::types::Datum;
 
 /// Takes the rows of a result: the wire's encoder, COPY's, a cursor's store.
 pub trait RowSink: Send {
@@ -12,7 +13,7 @@ pub trait RowSink: Send {
     /// Whether the caller should empty the sink before it takes more rows.
     fn is_full(&self) -> bool;
     /// The columns that a client has been told to expect, if the rows go to one.
-    fn described(&self) -> &[crate::ir::OutputColumn] {
+    fn described(&self) -> &[sql_catalog::ir::OutputColumn] {
         &[]
     }
 }

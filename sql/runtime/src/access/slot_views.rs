@@ -1,16 +1,16 @@
 //! The rows of `pg_replication_slots` and `pg_stat_replication_slots`, and the senders in `pg_stat_replication`.
 
 use super::catalog::CatalogSource;
-use crate::catalog::VirtualTable;
-use crate::catalog::builtin::Row;
-use crate::catalog::builtin::value::{flag, name, optional};
 use crate::node::slots::{Persistence, SenderStatus, Slot};
-use crate::privilege::disclosure::Source;
-use crate::shared::Peer;
-use crate::shared::activity::Activity;
-use crate::types::money::lsn;
-use crate::types::{self, Datum, TypeRef};
-use crate::{Oid, Result};
+use sql_catalog::catalog::VirtualTable;
+use sql_catalog::catalog::builtin::Row;
+use sql_catalog::catalog::builtin::value::{flag, name, optional};
+use sql_catalog::privilege::disclosure::Source;
+use sql_state::shared::Peer;
+use sql_state::shared::activity::Activity;
+use sql_types::types::money::lsn;
+use sql_types::types::{self, Datum, TypeRef};
+use sql_types::{Oid, Result};
 use std::time::Duration;
 use txn::{LockedThing, TableMode};
 

@@ -1,7 +1,8 @@
 //! The entries of an inverted index that a search for a prefix, for ranges or for bounding boxes wants, in the order of their terms.
 
-use crate::table::{Inverted, Search};
-use crate::{Result, txn_error};
+use sql_catalog::txn_error;
+use sql_plan::table::{Inverted, Search};
+use sql_types::Result;
 use std::collections::VecDeque;
 use storage::engine::{Direction, Span};
 use storage::key::{prefix_end, prefix_span};

@@ -7,19 +7,19 @@ use super::instrument::Instrument;
 use super::large_object::{OpenObjects, Since};
 use super::newest::Restart;
 use super::sequence_batches::SequenceBatches;
-use crate::catalog::store::{descriptor_key, name_key};
-use crate::catalog::{CatalogSnapshot, Persistence, TableDescriptor, TxnCatalog};
-use crate::info::locks::SessionLocks;
-use crate::log::audit::{Audit, Outcome};
 use crate::node::SqlNode;
-use crate::plan::TableUse;
-use crate::shared::peers::SessionJobs;
-use crate::shared::pending_rows::Published;
-use crate::shared::session_registry::NotifyIntent;
-use crate::shared::{JobRecord, RunningXid};
-use crate::{Oid, Result, SqlError, SqlState};
 use cluster::proto::follower::Snapshot;
 use smallvec::SmallVec;
+use sql_catalog::catalog::store::{descriptor_key, name_key};
+use sql_catalog::catalog::{CatalogSnapshot, Persistence, TableDescriptor, TxnCatalog};
+use sql_plan::plan::TableUse;
+use sql_state::info::locks::SessionLocks;
+use sql_state::log::audit::{Audit, Outcome};
+use sql_state::shared::peers::SessionJobs;
+use sql_state::shared::pending_rows::Published;
+use sql_state::shared::session_registry::NotifyIntent;
+use sql_state::shared::{JobRecord, RunningXid};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 use storage::Ts;
 use txn::{Access, Lookup, ReadView, SavepointId, TableMode, Transaction, TxnOptions, Uncancellable};
@@ -249,7 +249,7 @@ impl TxnHandle {
     /// The transaction reads at a snapshot from elsewhere. Must be called before anything else.
     pub fn read_at(&mut self, node: &SqlNode, ts: Ts) -> Result<()> {
         self.reads_past = true;
-        self.begin(node).read_at(ts).map_err(crate::txn_error)?;
+        self.begin(node).read_at(ts).map_err(sql_catalog::txn_error)?;
         self.locks.identity.reads_at(ts, None);
         Ok(())
     }
@@ -493,7 +493,7 @@ impl TxnHandle {
     /// Forgets a savepoint; what came after it stays.
     pub fn release(&mut self, savepoint: Savepoint) -> Result<()> {
         match &mut self.open {
-            Some(txn) => txn.release(savepoint.id).map_err(crate::txn_error),
+            Some(txn) => txn.release(savepoint.id).map_err(sql_catalog::txn_error),
             None => Ok(()),
         }
     }
@@ -513,7 +513,7 @@ impl TxnHandle {
         self.changing.truncate(savepoint.changing);
         self.logged_ddl = savepoint.logged_ddl;
         match &mut self.open {
-            Some(txn) => txn.rollback_to(savepoint.id).map_err(crate::txn_error),
+            Some(txn) => txn.rollback_to(savepoint.id).map_err(sql_catalog::txn_error),
             None => Err(SqlError::internal("savepoint of a transaction that ended")),
         }
     }

@@ -1,10 +1,10 @@
 //! The inputs and results of a function body, and its callers.
 
-use crate::Oid;
 use crate::resources::RowStore;
-use crate::syntax::plpgsql::program::{Address, Program};
-use crate::types::{self, Datum, TypeRef};
 use smol_str::SmolStr;
+use sql_syntax::plpgsql::program::{Address, Program};
+use sql_types::Oid;
+use sql_types::types::{self, Datum, TypeRef};
 use std::sync::Arc;
 
 /// A row with names: `NEW` or `OLD`.

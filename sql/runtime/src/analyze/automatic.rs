@@ -5,14 +5,14 @@
 
 use super::key_ranges::bytes_of;
 use super::{Extent, Pass};
-use crate::cancel::CancelToken;
-use crate::catalog::{CatalogSnapshot, Descriptor, TableDescriptor, storage_of};
 use crate::node::SqlNode;
-use crate::settings::AutoAnalyze;
-use crate::shared::stats::{RelationCount, RelationKind};
-use crate::statistics::{GUESSED_ROW, TableId};
-use crate::{Oid, Result};
 use rustc_hash::{FxHashMap, FxHashSet};
+use sql_catalog::cancel::CancelToken;
+use sql_catalog::catalog::{CatalogSnapshot, Descriptor, TableDescriptor, storage_of};
+use sql_catalog::settings::AutoAnalyze;
+use sql_catalog::statistics::{GUESSED_ROW, TableId};
+use sql_state::shared::stats::{RelationCount, RelationKind};
+use sql_types::{Oid, Result};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};

@@ -1,11 +1,12 @@
 //! The statistics of one column from a sample, by PostgreSQL's rules.
 
+use sql_catalog::catalog::key_kind;
+use sql_catalog::statistics::{ColumnStatistics, ElementStatistics, TARGET, text_of};
+use sql_functions::args::array;
+use sql_types::Oid;
+use sql_types::types::{Datum, TypeRef, compare};
+
 use super::sample::SampledRow;
-use crate::Oid;
-use crate::catalog::key_kind;
-use crate::functions::args::array;
-use crate::statistics::{ColumnStatistics, ElementStatistics, TARGET, text_of};
-use crate::types::{Datum, TypeRef, compare};
 
 /// Longer values are counted, not compared.
 pub(super) const MAX_LENGTH: usize = 1024;

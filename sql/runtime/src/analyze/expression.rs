@@ -1,14 +1,15 @@
 //! The statistics of the expressions that a table's indexes hold.
 
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::ir::{Expr, ExprKind, rewrite};
+use sql_catalog::statistics::ExpressionStatistics;
+use sql_plan::expr::{CallContext, EvalContext};
+use sql_plan::table::{IndexSource, TableCodec};
+use sql_state::info::SessionInfo;
+use sql_types::{Oid, Result};
+
 use super::column::column_statistics;
 use super::sample::SampledRow;
-use crate::catalog::CatalogSnapshot;
-use crate::expr::{CallContext, EvalContext};
-use crate::info::SessionInfo;
-use crate::ir::{Expr, ExprKind, rewrite};
-use crate::statistics::ExpressionStatistics;
-use crate::table::{IndexSource, TableCodec};
-use crate::{Oid, Result};
 
 pub(super) fn calls_user_function(expr: &Expr) -> bool {
     rewrite::any(expr, &|e| matches!(e.kind, ExprKind::Call { function, .. } if function >= Oid::FIRST_USER))

@@ -3,11 +3,11 @@
 
 use super::column::{MAX_LENGTH, Seen, common, distinct};
 use super::sample::SampledRow;
-use crate::catalog::ExtendedStatistics;
-use crate::plan::row_key;
-use crate::statistics::{CommonCombinations, Dependency, GroupStatistics, text_of};
-use crate::table::TableCodec;
 use rustc_hash::FxHashMap;
+use sql_catalog::catalog::ExtendedStatistics;
+use sql_catalog::statistics::{CommonCombinations, Dependency, GroupStatistics, text_of};
+use sql_plan::plan::row_key;
+use sql_plan::table::TableCodec;
 use std::hash::Hash;
 
 /// For each row of the sample the number of its combination of values; they are counted from 0.

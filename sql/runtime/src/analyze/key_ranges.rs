@@ -8,13 +8,14 @@
 
 use super::blocking_task;
 use super::sample::{Sample, SampledRow, fetch, full_bytes};
-use crate::cancel::CancelToken;
-use crate::catalog::key_kind;
-use crate::table::TableCodec;
-use crate::types::{Datum, compare};
-use crate::{Result, txn_error};
 use rand::RngExt;
 use rand::rngs::StdRng;
+use sql_catalog::cancel::CancelToken;
+use sql_catalog::catalog::key_kind;
+use sql_catalog::txn_error;
+use sql_plan::table::TableCodec;
+use sql_types::Result;
+use sql_types::types::{Datum, compare};
 use std::cmp::Ordering;
 use storage::engine::{Direction, ReadMode, Span};
 use storage::row::full_length;

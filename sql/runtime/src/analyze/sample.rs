@@ -3,14 +3,15 @@
 
 use super::blocking_task;
 use crate::access::out_of_line::{ValueSource, any_out_of_line, inline_rows};
-use crate::cancel::CancelToken;
-use crate::catalog::ColumnMap;
-use crate::statistics::TARGET;
-use crate::table::TableCodec;
-use crate::types::Datum;
-use crate::{Result, txn_error};
 use rand::RngExt;
 use rand::rngs::StdRng;
+use sql_catalog::cancel::CancelToken;
+use sql_catalog::catalog::ColumnMap;
+use sql_catalog::statistics::TARGET;
+use sql_catalog::txn_error;
+use sql_plan::table::TableCodec;
+use sql_types::Result;
+use sql_types::types::Datum;
 use std::sync::Arc;
 use storage::engine::Direction;
 use storage::row::full_length;

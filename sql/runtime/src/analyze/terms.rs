@@ -2,12 +2,12 @@
 
 use super::expression::calls_user_function;
 use super::sample::SampledRow;
-use crate::Result;
-use crate::catalog::CatalogSnapshot;
-use crate::expr::{CallContext, EvalContext};
-use crate::info::SessionInfo;
-use crate::statistics::{TARGET, TermStatistics};
-use crate::table::{IndexCodec, IndexSource, InvertedColumn, TableCodec};
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::statistics::{TARGET, TermStatistics};
+use sql_plan::expr::{CallContext, EvalContext};
+use sql_plan::table::{IndexCodec, IndexSource, InvertedColumn, TableCodec};
+use sql_state::info::SessionInfo;
+use sql_types::Result;
 use std::cmp::Reverse;
 use std::collections::HashMap;
 

@@ -4,12 +4,12 @@ use super::definitions::Definitions;
 use super::entry;
 use super::relation::{Relation, RowEvent, SelectedTable, Selection};
 use crate::access::Origin;
-use crate::catalog::{CatalogSnapshot, store};
-use crate::expr::{CallContext, EvalContext};
-use crate::info::SessionInfo;
 use crate::node::SqlNode;
-use crate::{Oid, Result};
 use rustc_hash::FxHashMap;
+use sql_catalog::catalog::{CatalogSnapshot, store};
+use sql_plan::expr::{CallContext, EvalContext};
+use sql_state::info::SessionInfo;
+use sql_types::{Oid, Result};
 use std::sync::Arc;
 use storage::Ts;
 

@@ -1,9 +1,9 @@
 //! The catalog just before a commit: the newest one, with later DDL undone from the archive.
 
-use crate::catalog::CatalogSnapshot;
-use crate::catalog::store::archive::{self, Versions};
 use crate::node::SqlNode;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::catalog::store::archive::{self, Versions};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use storage::Ts;

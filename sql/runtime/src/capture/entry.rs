@@ -14,8 +14,8 @@
 //!
 //! A key lacks the table's prefix. A row has all its values in line, and an old row only those of the replica identity.
 
-use crate::{Oid, Result, SqlError, SqlState};
 use smallvec::SmallVec;
+use sql_types::{Oid, Result, SqlError, SqlState};
 
 pub(super) const INSERT: u8 = b'I';
 pub(super) const UPDATE: u8 = b'U';

@@ -4,11 +4,12 @@
 //! for the holders of those locks. So a transaction either ends before the slot's snapshot, or logs all its changes.
 
 use crate::access::{ExecContext, TxnHandle};
-use crate::catalog::store::{descriptor_key, encode};
-use crate::catalog::{Capture, CatalogSnapshot, Change, Descriptor, TableDescriptor};
 use crate::node::SqlNode;
-use crate::table::TableCodec;
-use crate::{Oid, Result, txn_error};
+use sql_catalog::catalog::store::{descriptor_key, encode};
+use sql_catalog::catalog::{Capture, CatalogSnapshot, Change, Descriptor, TableDescriptor};
+use sql_catalog::txn_error;
+use sql_plan::table::TableCodec;
+use sql_types::{Oid, Result};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use txn::{Key, LockMode, LockObject, LockSession, LockedThing, TableMode, TxnOptions, WaitPolicy};

@@ -3,13 +3,14 @@
 use super::entry::{self, Fields, encode};
 use super::level::has_slot;
 use crate::access::ExecContext;
-use crate::catalog::Change;
-use crate::catalog::store::{self, archive::is_archived};
-use crate::table::TableCodec;
-use crate::types::Datum;
-use crate::types::money::lsn;
-use crate::words::TriggerEvent;
-use crate::{Oid, Result, SqlError, SqlState, txn_error};
+use sql_catalog::catalog::Change;
+use sql_catalog::catalog::store::{self, archive::is_archived};
+use sql_catalog::txn_error;
+use sql_plan::table::TableCodec;
+use sql_syntax::words::TriggerEvent;
+use sql_types::types::Datum;
+use sql_types::types::money::lsn;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use txn::{LockObject, TableMode, TxnOptions, WaitPolicy};
 
 /// The limit of a message's prefix and content together, which is that of a row.

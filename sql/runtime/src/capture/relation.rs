@@ -1,12 +1,12 @@
 //! A table as a reader's publications show it: under which name, with which actions, rows and columns.
 
-use crate::bind::bind_stored_expr;
-use crate::catalog::{CatalogSnapshot, Column, ColumnMap, PublishedAs, TableDescriptor, schema_name};
-use crate::expr::{Compiled, EvalContext, compile};
-use crate::table::TableCodec;
-use crate::types::{Datum, TypeRef};
-use crate::words::{ReplicaIdentity, TriggerEvent};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_bind::bind::bind_stored_expr;
+use sql_catalog::catalog::{CatalogSnapshot, Column, ColumnMap, PublishedAs, TableDescriptor, schema_name};
+use sql_plan::expr::{Compiled, EvalContext, compile};
+use sql_plan::table::TableCodec;
+use sql_syntax::words::{ReplicaIdentity, TriggerEvent};
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 
 /// The changes that a reader wants.
@@ -248,7 +248,7 @@ fn row_filters(
     for it in published.iter().filter(|it| it.publication.actions.contains(&action)) {
         let Some(text) = it.filter else { return Ok(vec![]) };
         let mut filter = bind_stored_expr(catalog, text, Some(it.target), Some(TypeRef::of(Oid::BOOL)))?;
-        crate::bind::virtuals::expand_row(&mut filter, it.target, catalog)?;
+        sql_bind::bind::virtuals::expand_row(&mut filter, it.target, catalog)?;
         filters.push(compile(&filter, &|column| usize::try_from(column.column - 1).ok())?);
     }
     Ok(filters)

@@ -1,14 +1,15 @@
 //! The objects a new data directory begins with, under PostgreSQL's OIDs.
 
-use crate::catalog::store::insert;
-use crate::catalog::{
+use sql_catalog::catalog::store::insert;
+use sql_catalog::catalog::{
     AclItem, CatalogSnapshot, DatabaseDescriptor, Descriptor, FEATURES, Membership, RoleDescriptor,
     SchemaDescriptor,
 };
-use crate::privilege::member::DATABASE_OWNER;
-use crate::registry::table;
-use crate::words::{ObjectKind, Privileges};
-use crate::{Oid, Result, SqlError, txn_error};
+use sql_catalog::privilege::member::DATABASE_OWNER;
+use sql_catalog::txn_error;
+use sql_syntax::words::{ObjectKind, Privileges};
+use sql_types::registry::table;
+use sql_types::{Oid, Result, SqlError};
 use std::sync::Arc;
 use txn::{TxnDb, TxnOptions};
 

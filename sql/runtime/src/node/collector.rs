@@ -6,9 +6,10 @@
 //! record goes. A crash in between finds the record again, and erasing twice changes nothing.
 
 use super::SqlNode;
-use crate::catalog::store;
-use crate::{Result, txn_error};
 use parking_lot::Mutex;
+use sql_catalog::catalog::store;
+use sql_catalog::txn_error;
+use sql_types::Result;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::time::Instant;

@@ -1,10 +1,10 @@
 //! The tables whose columnar copies need maintenance, and what has been done with copies. `sql_batch::columnar` does the work.
 
 use super::SqlNode;
-use crate::Result;
-use crate::table::TableCodec;
 use parking_lot::Mutex;
 use rustc_hash::FxHashSet;
+use sql_plan::table::TableCodec;
+use sql_types::Result;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;

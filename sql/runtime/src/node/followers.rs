@@ -1,7 +1,7 @@
 //! What the leader keeps between the statements that it sends to followers: idle streams, and the last closed timestamp.
 
-use crate::shared::Stream;
 use parking_lot::Mutex;
+use sql_state::shared::Stream;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};

@@ -1,12 +1,12 @@
 //! What the catalog asks of the nodes that store each key span, and what is in a span.
 
-use crate::Oid;
-use crate::catalog::keys::{
+use sql_catalog::catalog::keys::{
     OUT_OF_LINE_INDEX, PREPARED_INDEX, index_prefixes, out_of_line_prefix, stored_prefixes,
 };
-use crate::catalog::{CatalogSnapshot, Descriptor, schema_name, storage_of};
-use crate::quote::quote_identifier;
-use crate::table::TableCodec;
+use sql_catalog::catalog::{CatalogSnapshot, Descriptor, schema_name, storage_of};
+use sql_plan::table::TableCodec;
+use sql_types::Oid;
+use sql_types::quote::quote_identifier;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use storage::engine::Span;

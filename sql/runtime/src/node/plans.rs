@@ -4,13 +4,13 @@
 //! Entries are in two generations: when the young one is full it becomes the old one, and a hit moves an entry back. The evicted
 //! generation is freed a few entries at a time, so that no statement waits for all of it.
 
-use crate::Oid;
-use crate::catalog::CatalogStore;
-use crate::info::{PlanSettings, SessionInfo};
-use crate::ir::OutputColumn;
-use crate::plan::Plan;
-use crate::syntax::Statement;
 use parking_lot::Mutex;
+use sql_catalog::catalog::CatalogStore;
+use sql_catalog::ir::OutputColumn;
+use sql_plan::plan::Plan;
+use sql_state::info::{PlanSettings, SessionInfo};
+use sql_syntax::Statement;
+use sql_types::Oid;
 use std::collections::HashMap;
 use std::ops::Range;
 use std::sync::Arc;

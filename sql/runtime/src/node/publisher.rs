@@ -1,10 +1,10 @@
 //! The client connections of subscriptions. The server implements them.
 
 use super::SqlNode;
-use crate::catalog::ConnectionString;
-use crate::{Result, SqlError};
 use bytes::Bytes;
 use futures::future::BoxFuture;
+use sql_catalog::catalog::ConnectionString;
+use sql_types::{Result, SqlError};
 use std::task::{Context, Poll};
 
 pub type TextRows = Vec<Vec<Option<String>>>;

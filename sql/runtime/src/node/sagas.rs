@@ -1,8 +1,8 @@
 //! What a node knows of its sagas beside their tables.
 
-use crate::Oid;
-use crate::memo::Memo;
-use crate::plan::Plans;
+use sql_catalog::memo::Memo;
+use sql_plan::plan::Plans;
+use sql_types::Oid;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;

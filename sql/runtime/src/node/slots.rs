@@ -4,10 +4,11 @@
 //! session's node, and so do that node's commits and responses. That fences a sender whose node was cut off.
 
 use super::SqlNode;
-use crate::catalog::Capture;
-use crate::catalog::store::{archive, slot_key, slots_span};
-use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use serde::{Deserialize, Serialize};
+use sql_catalog::catalog::Capture;
+use sql_catalog::catalog::store::{archive, slot_key, slots_span};
+use sql_catalog::txn_error;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use txn::{Direction, KvBlock, LockObject, TxnOptions};
 
 /// Without `max_slot_wal_keep_size`, a slot may retain one in so many bytes of the disk.

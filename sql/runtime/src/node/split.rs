@@ -14,10 +14,11 @@ pub use load::{LoadSplit, NoSplit};
 pub use restore::split_by_sample;
 
 use super::SqlNode;
-use crate::catalog::{GroupMember, GroupValue, SPAN_SETS, TableGroup};
-use crate::table::push_key;
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError, txn_error};
+use sql_catalog::catalog::{GroupMember, GroupValue, SPAN_SETS, TableGroup};
+use sql_catalog::txn_error;
+use sql_plan::table::push_key;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError};
 use storage::engine::RangeId;
 use storage::key::{ColumnOrder, KeyKind, KeyWriter};
 use txn::{SpanSet, SplitAt};

@@ -3,9 +3,10 @@
 //! of an earlier term may have sessions, `sql::distributed` finds out whose they are.
 
 use super::SqlNode;
-use crate::catalog::store::{abandoned_key, descriptor_key, name_key, sequence_key};
-use crate::catalog::{CatalogSnapshot, Change, Descriptor, storage_of};
-use crate::{Oid, Result, txn_error};
+use sql_catalog::catalog::store::{abandoned_key, descriptor_key, name_key, sequence_key};
+use sql_catalog::catalog::{CatalogSnapshot, Change, Descriptor, storage_of};
+use sql_catalog::txn_error;
+use sql_types::{Oid, Result};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use txn::{LockMode, Transaction, TxnOptions, WaitPolicy};

@@ -1,13 +1,13 @@
 //! What another node has to know of a statement's session. `follower.proto` describes the parts.
 
 use super::broken;
-use crate::catalog::CatalogSnapshot;
-use crate::info::SessionInfo;
-use crate::info::identity::Modes;
 use crate::node::SqlNode;
-use crate::settings::{Named, ReadFrom, SettingSource, Settings, isolation};
-use crate::{Oid, Result};
 use cluster::proto::follower::{Context, Snapshot, Transaction, context::Setting};
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::settings::{Named, ReadFrom, SettingSource, Settings, isolation};
+use sql_state::info::SessionInfo;
+use sql_state::info::identity::Modes;
+use sql_types::{Oid, Result};
 use std::sync::Arc;
 use storage::Ts;
 use txn::ClosedTimestamp;

@@ -1,8 +1,8 @@
 //! Errors and notices on their way between nodes.
 
-use crate::error::{Fields, Notice};
-use crate::{Result, SqlError, SqlState};
 use cluster::proto::follower::{Report, report::Inner};
+use sql_types::error::{Fields, Notice};
+use sql_types::{Result, SqlError, SqlState};
 
 const SEVERITIES: [&str; 6] = ["ERROR", "WARNING", "NOTICE", "INFO", "LOG", "DEBUG"];
 

@@ -4,7 +4,6 @@
 //! the background, so a dead node delays one query and not each.
 
 use super::{Origin, Reader, broken, decode_report};
-use crate::Result;
 use crate::node::SqlNode;
 use bytes::Bytes;
 use cluster::proto::follower::Empty;
@@ -14,6 +13,7 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use prost::Message;
 use rustc_hash::FxHashMap;
+use sql_types::Result;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::task::JoinHandle;
@@ -124,7 +124,7 @@ impl Workers {
     }
 }
 
-fn silent(node: u64) -> crate::SqlError {
+fn silent(node: u64) -> sql_types::SqlError {
     broken(format!("node {node} is silent"))
 }
 

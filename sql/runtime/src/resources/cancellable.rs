@@ -1,7 +1,6 @@
 //! Cancellation of DataFusion's optimizers. All queries share their rules, so the token is kept by the task that plans.
 
 use super::error::to_df;
-use crate::cancel::CancelToken;
 use datafusion::common::Result as DfResult;
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::Transformed;
@@ -9,6 +8,7 @@ use datafusion::logical_expr::LogicalPlan;
 use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
 use datafusion::physical_optimizer::{PhysicalOptimizerContext, PhysicalOptimizerRule};
 use datafusion::physical_plan::ExecutionPlan;
+use sql_catalog::cancel::CancelToken;
 use std::sync::Arc;
 
 type LogicalRule = Arc<dyn OptimizerRule + Send + Sync>;

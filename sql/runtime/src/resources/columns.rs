@@ -11,10 +11,10 @@
 //! Locks, in order: the list of tables, a table's slots.
 
 use super::patch::Patch;
-use crate::table::TableCodec;
 use datafusion::arrow::array::ArrayRef;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
+use sql_plan::table::TableCodec;
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

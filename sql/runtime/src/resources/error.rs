@@ -1,8 +1,8 @@
 //! Errors through DataFusion: ours travel as `External` and come out unchanged.
 
-use crate::{SqlError, SqlState};
 use datafusion::arrow::error::ArrowError;
 use datafusion::error::DataFusionError;
+use sql_types::{SqlError, SqlState};
 use std::error::Error;
 use std::io;
 

@@ -4,9 +4,9 @@
 use super::bytes_of;
 use super::engine::Engine;
 use super::error::from_df;
-use crate::Result;
-use crate::types::Datum;
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
+use sql_types::Result;
+use sql_types::types::Datum;
 
 /// Bytes that are reserved at once.
 const STEP: usize = 64 << 10;

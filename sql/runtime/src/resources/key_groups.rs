@@ -5,9 +5,9 @@
 //! wasted as much on rejected rows as the scan costs, and again by the same rule. So they at most double the work.
 
 use super::HeldBytes;
-use crate::table::TableCodec;
-use crate::types::Datum;
 use parking_lot::Mutex;
+use sql_plan::table::TableCodec;
+use sql_types::types::Datum;
 use std::sync::{Arc, Weak};
 use storage::Ts;
 use txn::Key;

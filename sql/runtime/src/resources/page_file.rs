@@ -1,11 +1,11 @@
 //! A temporary file whose pages are appended once and read in any order.
 
 use super::error::{from_df, of_file};
-use crate::{Result, SqlError};
 use datafusion::execution::disk_manager::DiskManager;
 use datafusion::execution::spill_file::{SpillFile, SpillWriter};
 use encryption::Ctr;
 use parking_lot::Mutex;
+use sql_types::{Result, SqlError};
 use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::sync::Arc;

@@ -4,9 +4,9 @@
 //! A page of the file is one array in the format of `types::opaque`, with the values of whole rows.
 
 use super::{Engine, Extent, HeldBytes, PageFile, bytes_of};
-use crate::info::SessionInfo;
-use crate::types::{Datum, opaque};
-use crate::{Oid, Result, SqlError};
+use sql_state::info::SessionInfo;
+use sql_types::types::{Datum, opaque};
+use sql_types::{Oid, Result, SqlError};
 use std::borrow::Borrow;
 use std::ops::Range;
 use std::sync::Arc;

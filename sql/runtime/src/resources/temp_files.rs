@@ -2,9 +2,6 @@
 //! full (53100).
 
 use super::error::to_df;
-use crate::info::SessionInfo;
-use crate::settings::SettingsSnapshot;
-use crate::{SqlError, SqlState};
 use bytes::Bytes;
 use datafusion::common::Result as DfResult;
 use datafusion::execution::disk_manager::DiskManager;
@@ -12,6 +9,9 @@ use datafusion::execution::spill_file::{SpillFile, SpillWriter, TempFileFactory}
 use futures::stream::BoxStream;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
+use sql_catalog::settings::SettingsSnapshot;
+use sql_state::info::SessionInfo;
+use sql_types::{SqlError, SqlState};
 use std::io::{self, Write};
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};

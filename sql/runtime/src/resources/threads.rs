@@ -1,9 +1,9 @@
 //! The two thread pools of queries. The second has a lower priority, and gets the CPU time that other threads leave.
 
 use super::blocking_task::BlockingTask;
-use crate::{Result, SqlError, SqlState};
 use parking_lot::Mutex;
 use sql_types::stack::THREAD_STACK;
+use sql_types::{Result, SqlError, SqlState};
 use std::time::Duration;
 use storage::cpu::Background;
 use tokio::runtime::{Builder, Runtime};

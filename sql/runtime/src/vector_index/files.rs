@@ -11,9 +11,9 @@
 use super::ann_error;
 use super::index::IndexId;
 use super::rows::Fingerprint;
-use crate::{Oid, Result, SqlError};
 use serde::{Deserialize, Serialize};
 use sql_ann::{Codebook, Lists};
+use sql_types::{Oid, Result, SqlError};
 use std::io::{self, BufWriter, Write};
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};

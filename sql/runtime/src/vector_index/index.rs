@@ -3,9 +3,9 @@
 use super::rows::{Definition, Version};
 use super::segment::{MIN_ROWS, Segment};
 use super::store::VectorStore;
-use crate::table::{TableCodec, VectorIndex};
-use crate::{Oid, Result};
 use parking_lot::{Mutex, RwLock};
+use sql_plan::table::{TableCodec, VectorIndex};
+use sql_types::{Oid, Result};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 use std::time::Instant;

@@ -2,13 +2,13 @@
 //!
 //! No transaction is involved: a version may belong to a commit that is undecided. Its rollback is one more write of the key.
 
-use crate::catalog::CatalogSnapshot;
-use crate::expr::{CallContext, EvalContext};
-use crate::info::SessionInfo;
-use crate::table::{TableCodec, VectorIndex, is_out_of_line};
-use crate::types::Datum;
-use crate::{Result, SqlError};
 use cluster::Access;
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_plan::expr::{CallContext, EvalContext};
+use sql_plan::table::{TableCodec, VectorIndex, is_out_of_line};
+use sql_state::info::SessionInfo;
+use sql_types::types::Datum;
+use sql_types::{Result, SqlError};
 use std::borrow::Cow;
 use std::sync::Arc;
 use storage::engine::{AnySnapshot, Iter as _, ReadMode, Snapshot as _, Space, Span};

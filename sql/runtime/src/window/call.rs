@@ -2,12 +2,12 @@
 
 use super::WindowInput;
 use super::partition::Partition;
-use crate::ir::FrameExclude;
-use crate::plan::window::{What, WindowFunction};
 use crate::resources::HeldBytes;
-use crate::types::Datum;
-use crate::{Result, SqlError, SqlState};
+use sql_catalog::ir::FrameExclude;
 use sql_functions::{AggregateKernel, AggregateState};
+use sql_plan::plan::window::{What, WindowFunction};
+use sql_types::types::Datum;
+use sql_types::{Result, SqlError, SqlState};
 use std::ops::Range;
 
 /// An aggregate's state may take this many bytes without an account.

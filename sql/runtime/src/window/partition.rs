@@ -2,10 +2,10 @@
 //! have spilled are read in sequence.
 
 use super::WindowInput;
-use crate::Result;
-use crate::ir::{FrameExclude, FrameMode};
-use crate::plan::frame::{Bound, FrameSpec, RangeLimits};
-use crate::types;
+use sql_catalog::ir::{FrameExclude, FrameMode};
+use sql_plan::plan::frame::{Bound, FrameSpec, RangeLimits};
+use sql_types::Result;
+use sql_types::types;
 use std::iter::Chain;
 use std::ops::Range;
 

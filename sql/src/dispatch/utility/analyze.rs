@@ -1,18 +1,19 @@
 //! VACUUM and ANALYZE.
 
 use super::relation;
-use crate::access::ExecContext;
-use crate::batch::columnar;
-use crate::catalog::{CatalogSnapshot, Descriptor, virtual_named};
-use crate::info::SessionInfo;
-use crate::node::SqlNode;
-use crate::privilege::Object;
-use crate::privilege::member::has_privileges_of;
-use crate::privilege::object::may_maintain;
-use crate::shared::stats::RelationKind;
-use crate::syntax::VacuumTarget;
-use crate::{Oid, Result, SqlError, SqlState, analyze};
 use rustc_hash::FxHashSet;
+use sql_batch::columnar;
+use sql_catalog::catalog::{CatalogSnapshot, Descriptor, virtual_named};
+use sql_catalog::privilege::Object;
+use sql_catalog::privilege::member::has_privileges_of;
+use sql_catalog::privilege::object::may_maintain;
+use sql_runtime::access::ExecContext;
+use sql_runtime::analyze;
+use sql_runtime::node::SqlNode;
+use sql_state::info::SessionInfo;
+use sql_state::shared::stats::RelationKind;
+use sql_syntax::VacuumTarget;
+use sql_types::{Oid, Result, SqlError, SqlState};
 
 /// Garbage collection removes old versions automatically, so VACUUM only runs its ANALYZE.
 pub(crate) async fn vacuum(

@@ -1,12 +1,12 @@
 //! SET CONSTRAINTS: when the constraints that it names are checked.
 
-use crate::access::{ExecContext, Timing};
-use crate::catalog::{CatalogSnapshot, Descriptor};
-use crate::exec::write::check_waiting;
-use crate::info::SessionInfo;
-use crate::words::Deferral;
-use crate::{Oid, Result, SqlError, SqlState};
 use rustc_hash::FxHashMap;
+use sql_catalog::catalog::{CatalogSnapshot, Descriptor};
+use sql_exec::write::check_waiting;
+use sql_runtime::access::{ExecContext, Timing};
+use sql_state::info::SessionInfo;
+use sql_syntax::words::Deferral;
+use sql_types::{Oid, Result, SqlError, SqlState};
 
 /// `None`: all constraints.
 pub(crate) async fn set_constraints(

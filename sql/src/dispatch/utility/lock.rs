@@ -1,16 +1,16 @@
 //! LOCK TABLE.
 
 use super::relation;
-use crate::access::{ExecContext, lock_relation, newest};
-use crate::bind::bind_view_neutrally;
-use crate::catalog::{CatalogSnapshot, Descriptor, TableDescriptor, ViewDescriptor};
-use crate::ir::FromKind;
-use crate::privilege::Object;
-use crate::privilege::object::denied;
-use crate::syntax::LockTable;
-use crate::words::Privileges;
-use crate::{Oid, Result, SqlError, SqlState};
 use rustc_hash::FxHashSet;
+use sql_bind::bind::bind_view_neutrally;
+use sql_catalog::catalog::{CatalogSnapshot, Descriptor, TableDescriptor, ViewDescriptor};
+use sql_catalog::ir::FromKind;
+use sql_catalog::privilege::Object;
+use sql_catalog::privilege::object::denied;
+use sql_runtime::access::{ExecContext, lock_relation, newest};
+use sql_syntax::LockTable;
+use sql_syntax::words::Privileges;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use txn::{LockObject, TableMode, WaitPolicy};
 
 /// Locks the tables in order. Each name is resolved just before locking, in the newest catalog if the transaction

@@ -1,16 +1,17 @@
 //! PREPARE, DEALLOCATE, LISTEN, UNLISTEN, DISCARD and RESET ALL in a function. The session is busy meanwhile, and follows when
 //! the calling statement ends.
 
-use crate::access::ExecContext;
-use crate::info::SessionInfo;
-use crate::info::effects::{Effect, SettingChange};
-use crate::info::objects::StatementEntry;
-use crate::plan::prepare::resolve_type;
-use crate::plan::{self, PlanContext};
-use crate::settings::{SettingSource, Settings};
-use crate::shared::notification::check_channel;
-use crate::syntax::{Discard, SessionStatement, Statement};
-use crate::{Result, SqlError, SqlState, ddl};
+use sql_catalog::settings::{SettingSource, Settings};
+use sql_ddl::ddl;
+use sql_plan::plan::prepare::resolve_type;
+use sql_plan::plan::{self, PlanContext};
+use sql_runtime::access::ExecContext;
+use sql_state::info::SessionInfo;
+use sql_state::info::effects::{Effect, SettingChange};
+use sql_state::info::objects::StatementEntry;
+use sql_state::shared::notification::check_channel;
+use sql_syntax::{Discard, SessionStatement, Statement};
+use sql_types::{Result, SqlError, SqlState};
 use sqlparser::ast::DataType;
 use std::sync::Arc;
 

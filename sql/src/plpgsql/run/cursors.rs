@@ -3,17 +3,17 @@
 use super::super::ending::end_transaction;
 use super::statements::{FirstRows, Ready};
 use super::{Held, Run};
-use crate::access::cursor::{Back, is_query, only_reads};
-use crate::access::{Cursor, ExecContext, MayEnd};
-use crate::expr::routine::Rows;
-use crate::info::objects::CursorEntry;
-use crate::ir::OutputColumn;
-use crate::plan::PlanKind;
-use crate::syntax::FetchDirection;
-use crate::syntax::plpgsql::program::{Direction, QuerySource, Slot, Target};
-use crate::types::{Datum, RowShape};
-use crate::words::Ending;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::ir::OutputColumn;
+use sql_plan::expr::routine::Rows;
+use sql_plan::plan::PlanKind;
+use sql_runtime::access::cursor::{Back, is_query, only_reads};
+use sql_runtime::access::{Cursor, ExecContext, MayEnd};
+use sql_state::info::objects::CursorEntry;
+use sql_syntax::FetchDirection;
+use sql_syntax::plpgsql::program::{Direction, QuerySource, Slot, Target};
+use sql_syntax::words::Ending;
+use sql_types::types::{Datum, RowShape};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 
 /// Rows that a loop reads ahead: at first, and then. They are PostgreSQL's numbers, which the query's functions can observe.

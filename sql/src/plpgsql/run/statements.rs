@@ -1,22 +1,22 @@
 //! The statements of a body: their plans and snapshots, and those that run at once.
 
 use super::Run;
-use crate::access::cursor::is_query;
-use crate::access::freshness::Upcoming;
-use crate::access::newest::{Restart, follow_catalog, lock_and_learn, renew};
-use crate::access::{ExecContext, Progress, RowSink, lock};
-use crate::bind::body::with_escapes;
-use crate::bind::{NamedParam, ParamTypes};
-use crate::expr::routine::{Machine, Rows, Value, within_fragment};
-use crate::plan::prepared::{arguments_query, check_count, check_result_type};
-use crate::plan::{PlanKind, Planned};
-use crate::quote::quote_identifier;
-use crate::settings::Track;
-use crate::shared::stats::micros_between;
-use crate::syntax::plpgsql::program::{FragmentId, Into, QuerySource, Target};
-use crate::syntax::{self, Body, Fragment, SessionStatement};
-use crate::types::{Datum, now};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_bind::bind::body::with_escapes;
+use sql_bind::bind::{NamedParam, ParamTypes};
+use sql_catalog::settings::Track;
+use sql_plan::expr::routine::{Machine, Rows, Value, within_fragment};
+use sql_plan::plan::prepared::{arguments_query, check_count, check_result_type};
+use sql_plan::plan::{PlanKind, Planned};
+use sql_runtime::access::cursor::is_query;
+use sql_runtime::access::freshness::Upcoming;
+use sql_runtime::access::newest::{Restart, follow_catalog, lock_and_learn, renew};
+use sql_runtime::access::{ExecContext, Progress, RowSink, lock};
+use sql_state::shared::stats::micros_between;
+use sql_syntax::plpgsql::program::{FragmentId, Into, QuerySource, Target};
+use sql_syntax::{Body, Fragment, SessionStatement};
+use sql_types::quote::quote_identifier;
+use sql_types::types::{Datum, now};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -211,7 +211,9 @@ impl Run {
             self.run(&mut ready, None, cx).await?;
         }
         let ready = match self.of_text(last.clone(), types.clone(), params, cx) {
-            Err(_) if syntax::parse(&last).is_ok_and(|statements| statements.is_empty()) => return Ok(None),
+            Err(_) if sql_syntax::parse(&last).is_ok_and(|statements| statements.is_empty()) => {
+                return Ok(None);
+            }
             ready => ready?,
         };
         if self.is_outdated(&ready, cx).await? {
@@ -467,7 +469,7 @@ fn began(cx: &ExecContext<'_>) -> Option<i64> {
 
 /// The statements of a text, if it has several.
 fn separate(text: &str) -> Vec<Fragment> {
-    let statements = if text.contains(';') { syntax::parse(text).unwrap_or_default() } else { vec![] };
+    let statements = if text.contains(';') { sql_syntax::parse(text).unwrap_or_default() } else { vec![] };
     let several = statements.iter().filter(|_| statements.len() > 1);
     several.map(|statement| Fragment::from(&statement.text[statement.range.clone()])).collect()
 }

@@ -2,10 +2,10 @@
 
 use super::options::Options;
 use super::values::{Cells, Change, Layout, Members, Printer, RowChange, string};
-use crate::capture::RelationColumn;
 use crate::replication::output::type_name;
-use crate::words::ReplicaIdentity;
-use crate::{Result, SqlError, SqlState};
+use sql_runtime::capture::RelationColumn;
+use sql_syntax::words::ReplicaIdentity;
+use sql_types::{Result, SqlError, SqlState};
 use std::mem::take;
 
 /// Without `write-in-chunks`, a transaction is one message, which is built in memory.

@@ -2,8 +2,8 @@
 
 use super::values::Layout::Compact;
 use super::values::{Change, Members, Printer, RowChange, string};
-use crate::capture::RelationColumn;
-use crate::types::Datum;
+use sql_runtime::capture::RelationColumn;
+use sql_types::types::Datum;
 use txn::Lsn;
 
 pub(super) fn boundary(printer: &Printer<'_>, action: &str, send: &mut dyn FnMut(String)) {

@@ -1,8 +1,9 @@
 //! The options of wal2json.
 
-use crate::capture::Relation;
+use sql_runtime::capture::Relation;
+use sql_types::{Result, SqlError, SqlState};
+
 use crate::replication::output::{PluginOption, boolean, invalid};
-use crate::{Result, SqlError, SqlState};
 
 const ACTIONS: [&str; 4] = ["insert", "update", "delete", "truncate"];
 

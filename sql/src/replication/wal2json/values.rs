@@ -1,14 +1,15 @@
 //! The changes that wal2json sends, and their fields as JSON text.
 
+use sql_bind::bind::Names;
+use sql_plan::expr::CallContext;
+use sql_runtime::capture::{Decoded, Relation, RelationColumn, RowEvent};
+use sql_state::info::SessionInfo;
+use sql_state::shared::backup_values::time_of;
+use sql_types::Oid;
+use sql_types::types::Datum;
+
 use super::options::{Format, Options};
-use crate::Oid;
-use crate::bind::Names;
-use crate::capture::{Decoded, Relation, RelationColumn, RowEvent};
-use crate::expr::CallContext;
-use crate::info::SessionInfo;
 use crate::replication::stream::Event;
-use crate::shared::backup_values::time_of;
-use crate::types::Datum;
 
 const NUMBERS: [Oid; 7] = [Oid::INT2, Oid::INT4, Oid::INT8, Oid::OID, Oid::FLOAT4, Oid::FLOAT8, Oid::NUMERIC];
 

@@ -1,21 +1,21 @@
 //! BACKUP, SHOW BACKUPS, and CREATE and DROP BACKUP SCHEDULE. They belong to no transaction: what they have done stays.
 
 use super::Outcome;
-use crate::ddl::database_scope;
-use crate::error::Notice;
-use crate::info::SessionInfo;
-use crate::ir::OutputColumn;
-use crate::log::audit::Entry;
-use crate::node::SqlNode;
 use crate::session::lifecycle::Session;
 use crate::session::portals::PortalState;
 use crate::session::run;
-use crate::shared::backup_values::{duration_of, granted, kind, time_of};
-use crate::shared::backups::{BackupListing, BackupRequest, Backups, Schedule, ScheduleAction, Taken};
-use crate::syntax::Statement;
-use crate::syntax::backup::{BackupStatement, CreateSchedule, Location};
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::ir::OutputColumn;
+use sql_ddl::ddl::database_scope;
+use sql_runtime::node::SqlNode;
+use sql_state::info::SessionInfo;
+use sql_state::log::audit::Entry;
+use sql_state::shared::backup_values::{duration_of, granted, kind, time_of};
+use sql_state::shared::backups::{BackupListing, BackupRequest, Backups, Schedule, ScheduleAction, Taken};
+use sql_syntax::Statement;
+use sql_syntax::backup::{BackupStatement, CreateSchedule, Location};
+use sql_types::error::Notice;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;

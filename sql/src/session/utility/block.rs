@@ -1,12 +1,13 @@
 //! BEGIN, COMMIT, ROLLBACK, savepoints and the modes of a transaction.
 
+use sql_state::shared::Phase;
+use sql_syntax::{Isolation, TransactionModes};
+use sql_types::{Result, SqlError, SqlState};
+
 use super::{Outcome, done};
 use crate::session::lifecycle::Session;
 use crate::session::run;
 use crate::session::transaction::NamedSavepoint;
-use crate::shared::Phase;
-use crate::syntax::{Isolation, TransactionModes};
-use crate::{Result, SqlError, SqlState};
 
 impl Session {
     pub(in crate::session) fn begin(

@@ -1,20 +1,21 @@
 //! DECLARE, FETCH, MOVE, CLOSE.
 
 use super::{Outcome, done};
-use crate::access::cursor::Back;
-use crate::access::{Cursor, Progress, RowSink, StoreSink};
-use crate::bind::ParamTypes;
-use crate::expr::routine::shape_of;
-use crate::info::opened::no_cursor_error;
-use crate::plan::{Plan, PlanContext, PlanKind, prepare_cursor};
-use crate::resources::RowStore;
+use crate::dispatch;
 use crate::session::lifecycle::{Session, Step};
 use crate::session::portals::{Fetch, Format, Formats, Portal, PortalState};
 use crate::session::run;
-use crate::syntax::{FetchDirection, SessionStatement, Statement};
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState, dispatch};
 use futures::future::BoxFuture;
+use sql_bind::bind::ParamTypes;
+use sql_plan::expr::routine::shape_of;
+use sql_plan::plan::{Plan, PlanContext, PlanKind, prepare_cursor};
+use sql_runtime::access::cursor::Back;
+use sql_runtime::access::{Cursor, Progress, RowSink, StoreSink};
+use sql_runtime::resources::RowStore;
+use sql_state::info::opened::no_cursor_error;
+use sql_syntax::{FetchDirection, SessionStatement, Statement};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::pin::pin;
 use std::sync::Arc;
 

@@ -1,11 +1,11 @@
 //! LISTEN, UNLISTEN, NOTIFY.
 
 use super::{Outcome, done};
-use crate::Result;
 use crate::session::deferred::Deferred;
 use crate::session::lifecycle::Session;
-use crate::shared::check_notification;
-use crate::shared::notification::check_channel;
+use sql_state::shared::check_notification;
+use sql_state::shared::notification::check_channel;
+use sql_types::Result;
 use std::sync::Arc;
 
 impl Session {

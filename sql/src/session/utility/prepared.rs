@@ -1,17 +1,18 @@
 //! PREPARE, EXECUTE, DEALLOCATE.
 
 use super::{Outcome, done};
-use crate::access::{Progress, RowSink};
-use crate::info::objects::no_statement;
-use crate::plan::prepare::resolve_type;
-use crate::plan::prepared::{arguments_query, check_count};
+use crate::dispatch;
 use crate::session::lifecycle::Session;
 use crate::session::portals::PortalState;
 use crate::session::run;
 use crate::session::statements::Prepared;
-use crate::syntax::{self, Statement};
-use crate::types::Datum;
-use crate::{Result, SqlError, dispatch};
+use sql_plan::plan::prepare::resolve_type;
+use sql_plan::plan::prepared::{arguments_query, check_count};
+use sql_runtime::access::{Progress, RowSink};
+use sql_state::info::objects::no_statement;
+use sql_syntax::Statement;
+use sql_types::types::Datum;
+use sql_types::{Result, SqlError};
 use std::sync::Arc;
 
 impl Session {
@@ -48,7 +49,7 @@ impl Session {
 
     /// Plans the arguments of EXECUTE as a query of their own.
     fn plan_arguments(&mut self, args: &[String], target: &Prepared) -> Result<Prepared> {
-        syntax::parse(&arguments_query(args, &target.params))
+        sql_syntax::parse(&arguments_query(args, &target.params))
             .and_then(|mut all| self.analyse(all.pop(), Vec::new()))
             .map_err(SqlError::unplaced)
     }

@@ -1,15 +1,16 @@
 //! SET, RESET, SHOW: settings, and those that are state of the transaction or the role.
 
+use sql_bind::bind::Names;
+use sql_catalog::privilege::disclosure::{Source, require_examine};
+use sql_catalog::settings::{self, joined};
+use sql_syntax::{Isolation, SetScope, TransactionModes};
+use sql_types::types::Datum;
+use sql_types::{Result, SqlError, SqlState};
+
 use super::{Outcome, done};
-use crate::bind::Names;
-use crate::privilege::disclosure::{Source, require_examine};
 use crate::session::lifecycle::Session;
 use crate::session::portals::PortalState;
 use crate::session::transaction::GUARD;
-use crate::settings::{self, joined};
-use crate::syntax::{Isolation, SetScope, TransactionModes};
-use crate::types::Datum;
-use crate::{Result, SqlError, SqlState};
 
 impl Session {
     pub(super) fn set(&mut self, scope: SetScope, name: &str, values: Option<&[String]>) -> Result<Outcome> {

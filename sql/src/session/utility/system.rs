@@ -1,12 +1,13 @@
 //! ALTER SYSTEM, and how a session follows the defaults that it changes.
 
+use sql_catalog::settings::{self, Defaults, joined};
+use sql_state::log::audit::{self, Audit, Entry};
+use sql_state::shared::system::Alteration;
+use sql_syntax::{AlterSystem, Statement};
+use sql_types::{Result, SqlError, SqlState};
+
 use super::{Outcome, done};
-use crate::log::audit::{self, Audit, Entry};
 use crate::session::lifecycle::Session;
-use crate::settings::{self, Defaults, joined};
-use crate::shared::system::Alteration;
-use crate::syntax::{AlterSystem, Statement};
-use crate::{Result, SqlError, SqlState};
 
 const TAG: &str = "ALTER SYSTEM";
 

@@ -1,13 +1,13 @@
 //! PREPARE TRANSACTION and what ends it.
 
 use super::{Outcome, done};
-use crate::log::audit;
 use crate::session::deferred::Deferred;
 use crate::session::lifecycle::Session;
 use crate::session::run;
-use crate::shared::{Finisher, Phase, PreparedInfo};
-use crate::words::Ending;
-use crate::{Result, SqlError, SqlState};
+use sql_state::log::audit;
+use sql_state::shared::{Finisher, Phase, PreparedInfo};
+use sql_syntax::words::Ending;
+use sql_types::{Result, SqlError, SqlState};
 use txn::Uncancellable;
 
 impl Session {
@@ -63,7 +63,7 @@ impl Session {
 
     async fn make_preparable(&mut self) -> Result<()> {
         if self.txn.handle.as_ref().is_some_and(|handle| handle.constraints.has_waiting()) {
-            Box::pin(self.with_context(async |cx| crate::exec::write::check_for_prepare(cx).await)).await?;
+            Box::pin(self.with_context(async |cx| sql_exec::write::check_for_prepare(cx).await)).await?;
         }
         self.check_preparable()?;
         match &mut self.txn.handle {

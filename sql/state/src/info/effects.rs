@@ -5,19 +5,19 @@
 use super::role::NONE;
 use super::security_context::SecurityContext;
 use super::{SessionInfo, schemas_of};
-use crate::Oid;
-use crate::catalog::CatalogSnapshot;
-use crate::error::Notice;
-use crate::privilege::member::is_superuser;
-use crate::settings::{Live, SettingsSnapshot, take_over};
-use crate::words::Ending;
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::privilege::member::is_superuser;
+use sql_catalog::settings::{Live, SettingsSnapshot, take_over};
+use sql_syntax::words::Ending;
+use sql_types::Oid;
+use sql_types::error::Notice;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 #[derive(Debug)]
 pub enum Effect {
     Setting(SettingChange),
-    Warning(crate::SqlError),
+    Warning(sql_types::SqlError),
     /// `pg_notify`.
     Notify {
         channel: String,

@@ -1,8 +1,8 @@
 //! What a running event trigger can ask about its command.
 
-use crate::Oid;
-use crate::catalog::CatalogSnapshot;
 use parking_lot::Mutex;
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_types::Oid;
 use std::sync::Arc;
 
 /// An object as `pg_depend` names it.

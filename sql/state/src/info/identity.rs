@@ -1,13 +1,13 @@
 //! What functions can read about their transaction, and the snapshots that it has exported.
 
 use super::SessionInfo;
-use crate::catalog::TableDescriptor;
 use crate::shared::{ExportedSnapshot, Exports, RunningXid, XidListing, XidSnapshot, Xids};
-use crate::syntax::Isolation;
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
+use sql_catalog::catalog::TableDescriptor;
+use sql_syntax::Isolation;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use storage::Ts;

@@ -5,8 +5,9 @@
 
 use super::identity::TxnIdentity;
 use crate::shared::PreparedTransactions;
-use crate::{Result, SqlError, txn_error};
 use parking_lot::Mutex;
+use sql_catalog::txn_error;
+use sql_types::{Result, SqlError};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

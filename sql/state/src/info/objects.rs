@@ -4,12 +4,12 @@
 
 use super::opened::{CursorState, OpenCursors};
 use super::profiler::Profiler;
-use crate::catalog::IndexDescriptor;
-use crate::ir::OutputColumn;
-use crate::types::{self, Datum};
-use crate::{Oid, Result, SqlError, SqlState};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
+use sql_catalog::catalog::IndexDescriptor;
+use sql_catalog::ir::OutputColumn;
+use sql_types::types::{self, Datum};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;

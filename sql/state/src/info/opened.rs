@@ -2,9 +2,9 @@
 //! noted, and the session's portals follow when the statement ends.
 
 use super::objects::{CursorEntry, SessionObjects};
-use crate::ir::OutputColumn;
-use crate::{Result, SqlError, SqlState};
 use parking_lot::Mutex;
+use sql_catalog::ir::OutputColumn;
+use sql_types::{Result, SqlError, SqlState};
 use std::any::Any;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

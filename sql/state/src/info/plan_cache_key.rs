@@ -1,8 +1,8 @@
 //! The session state that binding and planning depend on. Sessions with equal keys share cached plans.
 
 use super::SessionInfo;
-use crate::Oid;
-use crate::catalog::CatalogSnapshot;
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_types::Oid;
 use std::sync::Arc;
 
 #[derive(Debug, PartialEq, Eq)]

@@ -3,8 +3,8 @@
 //! A call collects its own lines and steps, and hands them to its caller when it ends. So a call that is given up in place, and
 //! repeated by the session, counts once.
 
-use crate::Oid;
 use parking_lot::Mutex;
+use sql_types::Oid;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};

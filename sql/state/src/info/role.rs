@@ -1,10 +1,11 @@
 //! The roles that a session may assume.
 
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::privilege::disclosure::Viewer;
+use sql_catalog::privilege::member;
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::SessionInfo;
-use crate::catalog::CatalogSnapshot;
-use crate::privilege::disclosure::Viewer;
-use crate::privilege::member;
-use crate::{Oid, Result, SqlError, SqlState};
 
 /// The value of `role` that stands for the session's own.
 pub const NONE: &str = "none";

@@ -3,10 +3,10 @@
 use super::effects::{Effect, SettingChange};
 use super::role::check_identity;
 use super::{SessionInfo, schemas_of};
-use crate::catalog::{CatalogSnapshot, FunctionDescriptor};
-use crate::privilege::member::{has_privileges_of, is_superuser};
-use crate::settings::{SettingSource, Settings};
-use crate::{Oid, Result};
+use sql_catalog::catalog::{CatalogSnapshot, FunctionDescriptor};
+use sql_catalog::privilege::member::{has_privileges_of, is_superuser};
+use sql_catalog::settings::{SettingSource, Settings};
+use sql_types::{Oid, Result};
 use std::sync::Arc;
 
 /// The search path of maintenance that must not use the path of the role that started it.
@@ -19,7 +19,7 @@ impl SessionInfo {
         owner: Oid,
         (issuer, settings): (Oid, &[(String, String)]),
     ) -> SessionInfo {
-        let now = crate::types::now();
+        let now = sql_types::types::now();
         let issuer = SessionInfo {
             role: issuer,
             security_context: SecurityContext::Owner,

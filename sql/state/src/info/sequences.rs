@@ -1,8 +1,8 @@
 //! The state of `currval` and `lastval`, and sequence values passed to and from expressions.
 
-use crate::Oid;
 use crate::shared::SequenceState;
 use serde::{Deserialize, Serialize};
+use sql_types::Oid;
 
 /// The values that `nextval` gave to this session.
 #[derive(Debug, Default)]

@@ -1,9 +1,9 @@
 //! A session's access to the statistics counters.
 
 use super::SessionInfo;
-use crate::Oid;
 use crate::shared::stats::{RelationCounters, RelationKind, StatementCounters, StatementKey, StatsCounters};
-use crate::syntax::normal::{Normal, Parameters};
+use sql_syntax::normal::{Normal, Parameters};
+use sql_types::Oid;
 use std::sync::Arc;
 
 impl SessionInfo {

@@ -3,11 +3,13 @@
 //! An [`Entry`] writes its line when it is dropped. So whatever ends a statement, a savepoint or a transaction (an error, a
 //! cancel, a lost client) leaves a line, and only the commit paths have to say so.
 
+use sql_syntax::Statement;
+use sql_syntax::secrets::shown_statement;
+use sql_types::{Result, SqlError, SqlState};
+
 use super::{AUDIT, LogContext, bounded, bounded_name};
 use crate::info::SessionInfo;
-use crate::syntax::Statement;
-use crate::syntax::secrets::shown_statement;
-use crate::{Result, SqlError, SqlState, session_line};
+use crate::session_line;
 
 /// Entries that one transaction keeps until its end; further ones are written at once, as `open`.
 const MAX_PENDING: usize = 10_000;

@@ -1,9 +1,9 @@
 //! A session's current activity, for `pg_stat_activity`: written by the session, read by all.
 
 use super::WaitEvent;
-use crate::Oid;
-use crate::types::now;
 use serde::{Deserialize, Serialize};
+use sql_types::Oid;
+use sql_types::types::now;
 use std::fmt;
 use std::net::SocketAddr;
 use std::sync::Arc;

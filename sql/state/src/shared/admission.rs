@@ -15,10 +15,10 @@ mod pool;
 pub use place::Place;
 pub use pool::PoolStats;
 
-use crate::Oid;
 use parking_lot::Mutex;
 use pool::Pool;
 use rustc_hash::FxHashMap;
+use sql_types::Oid;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::SeqCst};

@@ -1,10 +1,10 @@
 //! Conversions between SQL values and the types of `backups`, and the privilege check for backups.
 
 use super::backups::{BackupLocation, Backups, MaybeBackups};
-use crate::syntax::backup::Location;
-use crate::types::datetime::calendar::UNIX_EPOCH_MICROS;
-use crate::types::{Datum, Interval};
-use crate::{Result, SqlError, SqlState};
+use sql_syntax::backup::Location;
+use sql_types::types::datetime::calendar::UNIX_EPOCH_MICROS;
+use sql_types::types::{Datum, Interval};
+use sql_types::{Result, SqlError, SqlState};
 use std::sync::Arc;
 use std::time::Duration;
 use storage::Ts;

@@ -2,9 +2,10 @@
 //!
 //! Dropping a future cancels its work. The caller checks privileges.
 
-use crate::error::Notice;
-use crate::{Oid, Result, txn_error};
 use futures::future::BoxFuture;
+use sql_catalog::txn_error;
+use sql_types::error::Notice;
+use sql_types::{Oid, Result};
 use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;

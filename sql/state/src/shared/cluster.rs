@@ -1,11 +1,11 @@
 //! The cluster interface that SQL uses. The server implements it.
 
 use super::Recorder;
-use crate::{Result, SqlError};
 use cluster::members::MemberState;
 use cluster::net::{LostRange, Status};
 use cluster::proto::history::{Page, Request};
 use futures::future::BoxFuture;
+use sql_types::{Result, SqlError};
 use std::fmt::Debug;
 use tokio::io::{AsyncRead, AsyncWrite};
 use txn::{Route, SpanSet};
@@ -41,7 +41,7 @@ pub trait Cluster: Send + Sync {
     }
 
     /// Returns the size of this node's files of a vector index.
-    fn vector_index_bytes(&self, _storage_id: u64, _index: crate::Oid) -> u64 {
+    fn vector_index_bytes(&self, _storage_id: u64, _index: sql_types::Oid) -> u64 {
         0
     }
 

@@ -9,7 +9,7 @@
 //! | start of a transaction: `table prefix (sid 18, index 2) · id u64 BE` | the same |
 //! | its outcome: `table prefix (sid 18, index 3) · id u64 BE` | the same |
 
-use crate::{Result, SqlError, SqlState};
+use sql_types::{Result, SqlError, SqlState};
 
 pub const SID: u64 = 18;
 /// The indexes of `SID`.

@@ -1,6 +1,6 @@
 //! What sessions show of the node's configuration.
 
-use crate::Result;
+use sql_types::Result;
 use std::sync::Arc;
 
 /// The part of the node's configuration that sessions can show.

@@ -1,9 +1,10 @@
 //! Replicated counters: OIDs and row ids, handed out from blocks that a small transaction of its own
 //! reserves. A value is never given twice; a restart skips the rest of a block.
 
-use crate::catalog::store::counter_key;
-use crate::{Result, SqlError, txn_error};
 use arc_swap::ArcSwap;
+use sql_catalog::catalog::store::counter_key;
+use sql_catalog::txn_error;
+use sql_types::{Result, SqlError};
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::{Relaxed, SeqCst};

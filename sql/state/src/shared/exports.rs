@@ -1,11 +1,11 @@
 //! Snapshots that transactions let others read (`pg_export_snapshot`), until they end.
 
 use super::Peers;
-use crate::catalog::CatalogSnapshot;
-use crate::syntax::Isolation;
-use crate::{Oid, Result, SqlError, SqlState};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_syntax::Isolation;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 use txn::ReadView;
 

@@ -8,9 +8,9 @@
 //! | `NAME--FROM--TO.sql` | an update script |
 
 use super::Sessions;
-use crate::settings::{boolean, split_identifiers};
-use crate::{Result, SqlError, SqlState};
+use sql_catalog::settings::{boolean, split_identifiers};
 use sql_types::registry::extension::{PLPGSQL, named};
+use sql_types::{Result, SqlError, SqlState};
 use std::collections::{BTreeSet, VecDeque};
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -3,9 +3,9 @@
 pub(super) mod record;
 
 use super::backups::ScheduleAction;
-use crate::{Oid, Result};
 use parking_lot::Mutex;
 use record::{JobKind, JobRecord, JobState};
+use sql_types::{Oid, Result};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -1,6 +1,6 @@
 //! What NOTIFY sends.
 
-use crate::{Result, SqlError, SqlState};
+use sql_types::{Result, SqlError, SqlState};
 use std::sync::Arc;
 
 /// Maximum lengths of a channel name and a payload, as in PostgreSQL.

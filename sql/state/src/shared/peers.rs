@@ -13,11 +13,11 @@ use super::{
     ExportedSnapshot, Finisher, JobRecord, Notification, PreparedInfo, RunningXid, SequenceState, Signal,
     StatsCounters, XidSnapshot, XidStatus,
 };
-use crate::catalog::{Change, SequenceDescriptor};
-use crate::statistics::{TableId, TableStatistics};
-use crate::words::Ending;
-use crate::{Oid, Result};
 use futures::future::BoxFuture;
+use sql_catalog::catalog::{Change, SequenceDescriptor};
+use sql_catalog::statistics::{TableId, TableStatistics};
+use sql_syntax::words::Ending;
+use sql_types::{Oid, Result};
 use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;

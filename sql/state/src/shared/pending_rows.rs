@@ -5,10 +5,10 @@
 //! not seen, and its own is added only if there are none.
 
 use super::peers::Peers;
-use crate::types::Datum;
-use crate::{Oid, Result};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result};
 use std::sync::Arc;
 use txn::Key;
 

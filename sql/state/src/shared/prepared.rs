@@ -9,13 +9,14 @@ mod stored;
 
 use super::peers::MetaLeader;
 use super::{RunningXid, Xids};
-use crate::catalog::store::catalog_span;
-use crate::catalog::{CatalogStore, PREPARED_IN_TABLES, PREPARED_SERIALIZABLE, Requirements};
-use crate::words::Ending;
-use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use futures::future::try_join_all;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use sql_catalog::catalog::store::catalog_span;
+use sql_catalog::catalog::{CatalogStore, PREPARED_IN_TABLES, PREPARED_SERIALIZABLE, Requirements};
+use sql_catalog::txn_error;
+use sql_syntax::words::Ending;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use storage::Ts;

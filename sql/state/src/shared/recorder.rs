@@ -2,9 +2,9 @@
 //! process, and so outlives a lease.
 
 use super::stats::PlanIntervals;
-use crate::{Result, SqlError, SqlState};
 use cluster::proto::history::{CaptureRequest, Record};
 use parking_lot::Mutex;
+use sql_types::{Result, SqlError, SqlState};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 

@@ -1,7 +1,8 @@
 //! A random number that tells a restored cluster from its source. The row has 8 bytes, big endian.
 
-use crate::catalog::store::system_key;
-use crate::{Result, SqlError, SqlState, txn_error};
+use sql_catalog::catalog::store::system_key;
+use sql_catalog::txn_error;
+use sql_types::{Result, SqlError, SqlState};
 use std::sync::Arc;
 use storage::Ts;
 use txn::{ReadView, TxnDb};

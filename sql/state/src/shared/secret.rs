@@ -1,9 +1,10 @@
 //! The key from which mock salts are derived for roles without a password. Real salts are stable, so if this key changed
 //! between nodes or restarts, an attacker could find out which roles exist.
 
-use crate::catalog::store::system_key;
-use crate::{Result, SqlError, SqlState, txn_error};
 use futures::future::BoxFuture;
+use sql_catalog::catalog::store::system_key;
+use sql_catalog::txn_error;
+use sql_types::{Result, SqlError, SqlState};
 use std::sync::Arc;
 use txn::{TxnDb, TxnOptions};
 

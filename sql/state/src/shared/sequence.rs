@@ -5,11 +5,12 @@
 //! its temporary sequences itself.
 
 use super::peers::MetaLeader;
-use crate::catalog::SequenceDescriptor;
-use crate::catalog::store::sequence_key;
-use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use futures::FutureExt;
 use parking_lot::Mutex;
+use sql_catalog::catalog::SequenceDescriptor;
+use sql_catalog::catalog::store::sequence_key;
+use sql_catalog::txn_error;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -1,7 +1,8 @@
 //! What one session, or a CancelRequest, does to another session.
 
+use sql_catalog::cancel::CancelReason;
+
 use super::SessionHandle;
-use crate::cancel::CancelReason;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Signal {

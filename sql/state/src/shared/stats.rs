@@ -21,10 +21,10 @@ pub use relation::{RelationCount, RelationCounters, RelationKind};
 pub use statements::{StatementCounters, Statements};
 pub use statements::{StatementKey, Times};
 
-use crate::Oid;
-use crate::catalog::{CatalogStore, Descriptor};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
+use sql_catalog::catalog::{CatalogStore, Descriptor};
+use sql_types::Oid;
 use std::sync::Arc;
 
 /// The statistics counters of a node.

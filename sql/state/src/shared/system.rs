@@ -3,11 +3,12 @@
 //! They are one row (`catalog::store::system_key`): a JSON object of lower-case names and values as they were written. The row is
 //! read when a lease begins, and in force from then or from the next `reload` on. Gateways get copies from the meta leader.
 
-use crate::catalog::store::system_key;
-use crate::catalog::{Requirements, SYSTEM_SETTINGS};
-use crate::settings::{Defaults, Named};
-use crate::{Result, SqlError, SqlState, txn_error};
 use parking_lot::Mutex;
+use sql_catalog::catalog::store::system_key;
+use sql_catalog::catalog::{Requirements, SYSTEM_SETTINGS};
+use sql_catalog::settings::{Defaults, Named};
+use sql_catalog::txn_error;
+use sql_types::{Result, SqlError, SqlState};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

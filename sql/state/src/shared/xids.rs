@@ -16,11 +16,11 @@ pub use listing::{XidListing, XidSnapshot};
 
 use super::counter::{self, reserve};
 use super::peers::{MetaLeader, block_on};
-use crate::{Result, SqlError, SqlState};
 use cluster::rpc::Channel;
 use listing::{Committing, Ended};
 use parking_lot::Mutex;
 use records::Unwritten;
+use sql_types::{Result, SqlError, SqlState};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
 use std::sync::{Arc, Weak};

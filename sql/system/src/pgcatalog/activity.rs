@@ -1,17 +1,18 @@
 //! `pg_stat_activity`, and the views of sessions beside it.
 
+use sql_catalog::catalog::VirtualTable;
+use sql_catalog::catalog::builtin::Row;
+use sql_catalog::catalog::builtin::value::{flag, name, named};
+use sql_catalog::privilege::disclosure::{REDACTED, Source};
+use sql_state::shared::WaitEvent;
+use sql_state::shared::activity::{Activity, Peer};
+use sql_state::shared::admission::PoolStats;
+use sql_syntax::secrets::{has_connection_string, shown_text};
+use sql_types::types::{self, Datum, TypeRef};
+use sql_types::{Oid, Result};
+
 use super::CatalogCx;
 use super::cluster::number;
-use crate::catalog::VirtualTable;
-use crate::catalog::builtin::Row;
-use crate::catalog::builtin::value::{flag, name, named};
-use crate::privilege::disclosure::{REDACTED, Source};
-use crate::shared::WaitEvent;
-use crate::shared::activity::{Activity, Peer};
-use crate::shared::admission::PoolStats;
-use crate::syntax::secrets::{has_connection_string, shown_text};
-use crate::types::{self, Datum, TypeRef};
-use crate::{Oid, Result};
 
 pub(super) fn wait_events() -> Vec<Row> {
     let row = |event: WaitEvent| {

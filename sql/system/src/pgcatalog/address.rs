@@ -1,13 +1,14 @@
 //! The objects that a descriptor holds, each as `pg_depend` names it.
 
+use sql_catalog::catalog::{CatalogSnapshot, Descriptor};
+use sql_state::info::event::ObjectAddress;
+use sql_types::Oid;
+use sql_types::oid::derived;
+
 use super::cast::PG_CAST;
 use super::comment::{PG_CONSTRAINT, PG_TRIGGER, PG_TYPE};
 use super::depend::{PG_ATTRDEF, PG_POLICY, PG_REWRITE, PG_STATISTIC_EXT, address, rule_of};
 use super::relation::PG_CLASS;
-use crate::Oid;
-use crate::catalog::{CatalogSnapshot, Descriptor};
-use crate::info::event::ObjectAddress;
-use crate::oid::derived;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PartKind {

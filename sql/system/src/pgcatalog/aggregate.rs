@@ -1,11 +1,12 @@
 //! `pg_aggregate`.
 
+use sql_catalog::catalog::UserAggregate;
+use sql_catalog::catalog::builtin::value::{count, flag, letter, oid, optional};
+use sql_catalog::catalog::builtin::{self, Row};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result};
+
 use super::{CatalogCx, routine};
-use crate::catalog::UserAggregate;
-use crate::catalog::builtin::value::{count, flag, letter, oid, optional};
-use crate::catalog::builtin::{self, Row};
-use crate::types::Datum;
-use crate::{Oid, Result};
 
 pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let mut rows = builtin::rows_in(cx.session.postgres_version(), "pg_aggregate").to_vec();

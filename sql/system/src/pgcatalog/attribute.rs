@@ -3,21 +3,21 @@
 use super::expression::{StoredExprKind, node_tree};
 use super::index::class_name;
 use super::{CatalogCx, privilege};
-use crate::bind::Names;
-use crate::catalog::builtin::definition::File;
-use crate::catalog::builtin::value::{flag, letter, name, no_letter, oid};
-use crate::catalog::builtin::{self, Row};
-use crate::catalog::{
+use rustc_hash::FxHashMap;
+use sql_bind::bind::Names;
+use sql_catalog::catalog::builtin::definition::File;
+use sql_catalog::catalog::builtin::value::{flag, letter, name, no_letter, oid};
+use sql_catalog::catalog::builtin::{self, Row};
+use sql_catalog::catalog::{
     AccessMethod, AclItem, Column, ColumnHints, Descriptor, Identity, IndexDescriptor, TypeDefinition,
     virtual_table_by_oid,
 };
-use crate::oid::derived;
-use crate::registry::Registry;
-use crate::registry::table;
-use crate::types::{Datum, TypeLookup, TypeRef};
-use crate::{Oid, Result};
-use rustc_hash::FxHashMap;
+use sql_types::oid::derived;
+use sql_types::registry::Registry;
+use sql_types::registry::table;
+use sql_types::types::{Datum, TypeLookup, TypeRef};
 use sql_types::version::PostgresVersion;
+use sql_types::{Oid, Result};
 use std::sync::OnceLock;
 
 /// PostgreSQL's system columns: name, type, number.

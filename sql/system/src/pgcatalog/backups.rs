@@ -4,14 +4,14 @@
 use super::CatalogCx;
 use super::cluster::reads_all;
 use super::jobs::number;
-use crate::Result;
-use crate::catalog::VirtualTable;
-use crate::catalog::builtin::Row;
-use crate::catalog::builtin::value::{flag, name, named, oid, optional};
-use crate::privilege::disclosure::REDACTED;
-use crate::shared::backup_values::{interval_of, kind, time_of};
-use crate::shared::backups::{Backups, ProgressRow, ScheduleRow};
-use crate::types::Datum;
+use sql_catalog::catalog::VirtualTable;
+use sql_catalog::catalog::builtin::Row;
+use sql_catalog::catalog::builtin::value::{flag, name, named, oid, optional};
+use sql_catalog::privilege::disclosure::REDACTED;
+use sql_state::shared::backup_values::{interval_of, kind, time_of};
+use sql_state::shared::backups::{Backups, ProgressRow, ScheduleRow};
+use sql_types::Result;
+use sql_types::types::Datum;
 use std::time::Duration;
 
 fn backups<'c>(cx: &'c CatalogCx<'_>) -> Option<&'c dyn Backups> {

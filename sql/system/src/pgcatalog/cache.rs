@@ -5,13 +5,13 @@
 //! objects gets only their rows, unless all are cached.
 
 use super::{CatalogCx, source, versions};
-use crate::catalog::builtin::Row;
-use crate::catalog::{VirtualColumn, VirtualTable};
-use crate::types::{self, Datum};
-use crate::{Oid, Result};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
+use sql_catalog::catalog::builtin::Row;
+use sql_catalog::catalog::{VirtualColumn, VirtualTable};
+use sql_types::types::{self, Datum};
 use sql_types::version::PostgresVersion;
+use sql_types::{Oid, Result};
 use std::borrow::Cow;
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;

@@ -1,11 +1,12 @@
 //! `pg_cast`.
 
+use sql_catalog::catalog::builtin::value::{letter, oid};
+use sql_catalog::catalog::builtin::{self, Row};
+use sql_catalog::catalog::{UserCast, UserCastMethod};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result};
+
 use super::CatalogCx;
-use crate::catalog::builtin::value::{letter, oid};
-use crate::catalog::builtin::{self, Row};
-use crate::catalog::{UserCast, UserCastMethod};
-use crate::types::Datum;
-use crate::{Oid, Result};
 
 pub(crate) const PG_CAST: Oid = Oid(2605);
 

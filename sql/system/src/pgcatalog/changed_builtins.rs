@@ -1,13 +1,14 @@
 //! The rows of built-in objects with the privileges that the database has given them, and `pg_language`.
 
+use sql_catalog::catalog::builtin::{self, Row};
+use sql_catalog::catalog::{BuiltinClass, PLPGSQL_LANGUAGE};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result};
+
 use super::comment::{PG_LANGUAGE, PG_PROC, PG_TYPE};
 use super::extension::PG_EXTENSION;
 use super::relation::PG_CLASS;
 use super::{CatalogCx, privilege};
-use crate::catalog::builtin::{self, Row};
-use crate::catalog::{BuiltinClass, PLPGSQL_LANGUAGE};
-use crate::types::Datum;
-use crate::{Oid, Result};
 
 pub(crate) fn catalog_of(class: BuiltinClass) -> Oid {
     match class {

@@ -1,14 +1,14 @@
 //! `pg_nodes` and `pg_ranges`, which PostgreSQL does not have, and `pg_stat_replication`.
 
 use super::CatalogCx;
-use crate::catalog::VirtualTable;
-use crate::catalog::builtin::Row;
-use crate::catalog::builtin::value::{flag, name, named, optional};
-use crate::privilege::disclosure::Source;
-use crate::shared::{NodeRole, NodeRow, RangeRow};
-use crate::types::money::lsn;
-use crate::types::{self, Datum, TypeRef};
-use crate::{Oid, Result};
+use sql_catalog::catalog::VirtualTable;
+use sql_catalog::catalog::builtin::Row;
+use sql_catalog::catalog::builtin::value::{flag, name, named, optional};
+use sql_catalog::privilege::disclosure::Source;
+use sql_state::shared::{NodeRole, NodeRow, RangeRow};
+use sql_types::types::money::lsn;
+use sql_types::types::{self, Datum, TypeRef};
+use sql_types::{Oid, Result};
 use std::net::IpAddr;
 
 fn all_nodes(cx: &CatalogCx<'_>) -> Vec<NodeRow> {

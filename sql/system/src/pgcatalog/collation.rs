@@ -1,11 +1,12 @@
 //! `pg_collation`.
 
+use sql_catalog::catalog::builtin::value::{flag, letter, name, oid};
+use sql_catalog::catalog::builtin::{self, Row};
+use sql_catalog::catalog::{CollationDescriptor, CollationProvider, Descriptor};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result};
+
 use super::CatalogCx;
-use crate::catalog::builtin::value::{flag, letter, name, oid};
-use crate::catalog::builtin::{self, Row};
-use crate::catalog::{CollationDescriptor, CollationProvider, Descriptor};
-use crate::types::Datum;
-use crate::{Oid, Result};
 
 pub(crate) const PG_COLLATION: Oid = Oid(3456);
 

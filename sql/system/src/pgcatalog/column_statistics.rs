@@ -1,13 +1,14 @@
 //! `pg_stats`: what ANALYZE found out of each column.
 
+use sql_catalog::catalog::builtin::Row;
+use sql_catalog::catalog::builtin::value::name;
+use sql_catalog::catalog::{Column, Descriptor, TableDescriptor};
+use sql_catalog::privilege::disclosure::Source;
+use sql_catalog::statistics::{BLOCK_SIZE, ColumnStatistics};
+use sql_types::types::{Datum, input};
+use sql_types::{Oid, Result};
+
 use super::CatalogCx;
-use crate::catalog::builtin::Row;
-use crate::catalog::builtin::value::name;
-use crate::catalog::{Column, Descriptor, TableDescriptor};
-use crate::privilege::disclosure::Source;
-use crate::statistics::{BLOCK_SIZE, ColumnStatistics};
-use crate::types::{Datum, input};
-use crate::{Oid, Result};
 
 /// Returns `relpages` and `reltuples`, if the table's current storage has been analyzed.
 pub(super) fn pages_and_tuples(cx: &CatalogCx<'_>, table: Oid) -> Option<(i32, f32)> {

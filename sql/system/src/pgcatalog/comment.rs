@@ -9,14 +9,14 @@ use super::extension::PG_EXTENSION;
 use super::operator::PG_OPERATOR;
 use super::relation::PG_CLASS;
 use super::text_search::{PG_TS_CONFIG, PG_TS_DICT};
-use crate::catalog::builtin::value::{name, oid};
-use crate::catalog::builtin::{self, Row};
-use crate::catalog::{
+use sql_catalog::catalog::builtin::value::{name, oid};
+use sql_catalog::catalog::builtin::{self, Row};
+use sql_catalog::catalog::{
     BuiltinClass, CatalogSnapshot, Column, Descriptor, PLPGSQL_EXTENSION, TableDescriptor, TypeDefinition,
 };
-use crate::oid::derived;
-use crate::types::Datum;
-use crate::{Oid, Result};
+use sql_types::oid::derived;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -139,7 +139,7 @@ fn of(descriptor: &Descriptor, add: &mut dyn FnMut(Oid, Oid, i16, &Option<String
         Descriptor::Operator(o) => add(PG_OPERATOR, o.oid, 0, &o.comment),
         Descriptor::Foreign(it) => add(super::foreign_data::catalog_of(it), it.oid, 0, &it.comment),
         Descriptor::EventTrigger(t) => add(PG_EVENT_TRIGGER, t.oid, 0, &t.comment),
-        Descriptor::Subscription(t) => add(crate::catalog::PG_SUBSCRIPTION, t.oid, 0, &t.comment),
+        Descriptor::Subscription(t) => add(sql_catalog::catalog::PG_SUBSCRIPTION, t.oid, 0, &t.comment),
         Descriptor::TextSearchConfiguration(it) => add(PG_TS_CONFIG, it.oid, 0, &it.comment),
         Descriptor::TextSearchDictionary(it) => add(PG_TS_DICT, it.oid, 0, &it.comment),
         Descriptor::Function(f) => add(PG_PROC, f.oid, 0, &f.comment),
@@ -166,7 +166,7 @@ fn of_table(table: &TableDescriptor, add: &mut dyn FnMut(Oid, Oid, i16, &Option<
     for column in table.live_columns().filter(|it| it.rejects_nulls()) {
         add(
             PG_CONSTRAINT,
-            crate::oid::derived::not_null(table.oid, column.number),
+            sql_types::oid::derived::not_null(table.oid, column.number),
             0,
             &column.not_null_options.comment,
         );

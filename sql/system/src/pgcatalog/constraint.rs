@@ -2,16 +2,16 @@
 
 use super::CatalogCx;
 use super::expression::{self, StoredExprKind, Style, node_tree};
-use crate::catalog::builtin::value::{flag, letter, name, named, oid, oids, smallints};
-use crate::catalog::builtin::{self, Row};
-use crate::catalog::{
+use sql_catalog::catalog::builtin::value::{flag, letter, name, named, oid, oids, smallints};
+use sql_catalog::catalog::builtin::{self, Row};
+use sql_catalog::catalog::{
     CatalogSnapshot, CheckConstraint, Descriptor, ForeignKey, IndexDescriptor, NotNull, ReferentialAction,
     TableDescriptor, TypeDefinition, virtual_table,
 };
-use crate::registry::Registry;
-use crate::types::Datum;
-use crate::words::Deferral;
-use crate::{Oid, Result};
+use sql_syntax::words::Deferral;
+use sql_types::registry::Registry;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result};
 use std::collections::BTreeSet;
 
 /// The position of `confrelid`.
@@ -160,8 +160,9 @@ fn of_domains(cx: &CatalogCx<'_>, among: &BTreeSet<Oid>, rows: &mut Vec<Row>) {
         });
         let not_null =
             domain.not_null_constraint(&ty.name).filter(|_| cx.session.behavior().has_not_null_constraints);
-        let not_null = not_null
-            .map(|called| (crate::oid::derived::not_null(ty.oid, 1), name(called), 'n', true, Datum::Null));
+        let not_null = not_null.map(|called| {
+            (sql_types::oid::derived::not_null(ty.oid, 1), name(called), 'n', true, Datum::Null)
+        });
         for (own, called, kind, is_valid, condition) in not_null.into_iter().chain(checks) {
             let none = || oid(Oid::NONE);
             let known = [

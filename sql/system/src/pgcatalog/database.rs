@@ -1,13 +1,14 @@
 //! `pg_database`, `pg_namespace`, `pg_tablespace`.
 
+use sql_catalog::catalog::builtin::value::{flag, letter, name, oid};
+use sql_catalog::catalog::builtin::{Row, rows_of};
+use sql_catalog::catalog::placement::REGIONS;
+use sql_catalog::catalog::{DdlEvent, DefaultAcl, Descriptor, TablespaceDescriptor};
+use sql_syntax::words::ObjectKind;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result};
+
 use super::{CatalogCx, privilege, relation};
-use crate::catalog::builtin::value::{flag, letter, name, oid};
-use crate::catalog::builtin::{Row, rows_of};
-use crate::catalog::placement::REGIONS;
-use crate::catalog::{DdlEvent, DefaultAcl, Descriptor, TablespaceDescriptor};
-use crate::types::Datum;
-use crate::words::ObjectKind;
-use crate::{Oid, Result};
 
 /// UTF8 in PostgreSQL's list of encodings.
 const UTF8: i32 = 6;
@@ -50,7 +51,7 @@ fn has_login_triggers(cx: &CatalogCx<'_>, database: Oid) -> bool {
 pub(super) fn namespaces(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let names = cx.names();
     let schemas = cx.all(|d| if let Descriptor::Schema(schema) = d { Some(schema) } else { None });
-    let row = |s: &crate::catalog::SchemaDescriptor| {
+    let row = |s: &sql_catalog::catalog::SchemaDescriptor| {
         vec![oid(s.oid), name(&s.name), oid(s.owner), privilege::acl(&names, s.acl.as_ref())]
     };
     let mut rows: Vec<Row> = schemas.into_iter().map(row).collect();

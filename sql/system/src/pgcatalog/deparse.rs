@@ -1,19 +1,20 @@
 //! Definitions of constraints and indexes as SQL text, as PostgreSQL prints them.
 
+use sql_bind::bind::Names;
+use sql_catalog::catalog::{
+    AccessMethod, CatalogSnapshot, CheckConstraint, Column, Descriptor, Domain, ForeignKey, IndexColumn,
+    IndexDescriptor, ReferentialAction, TableDescriptor, TypeDefinition,
+};
+use sql_state::info::SessionInfo;
+use sql_syntax::words::Deferral;
+use sql_types::Oid;
+use sql_types::quote::{quote_identifier, quote_standard};
+use sql_types::registry::Registry;
+
 use super::comment::PG_CONSTRAINT;
 use super::expression::{self, StoredExprKind, Style};
 use super::index::class_name;
 use super::{class_of, parts};
-use crate::Oid;
-use crate::bind::Names;
-use crate::catalog::{
-    AccessMethod, CatalogSnapshot, CheckConstraint, Column, Descriptor, Domain, ForeignKey, IndexColumn,
-    IndexDescriptor, ReferentialAction, TableDescriptor, TypeDefinition,
-};
-use crate::info::SessionInfo;
-use crate::quote::{quote_identifier, quote_standard};
-use crate::registry::Registry;
-use crate::words::Deferral;
 
 /// A constraint of a table, found by OID.
 pub enum Constraint<'a> {
@@ -38,10 +39,12 @@ pub fn find<'a>(names: &Names<'a>, oid: Oid) -> Option<Constraint<'a>> {
             let trigger = || triggers.find(|it| it.oid == oid).map(|it| Constraint::Trigger(it.deferral));
             let not_null = || {
                 t.live_columns()
-                    .find(|it| it.rejects_nulls() && crate::oid::derived::not_null(t.oid, it.number) == oid)
+                    .find(|it| {
+                        it.rejects_nulls() && sql_types::oid::derived::not_null(t.oid, it.number) == oid
+                    })
                     .map(Constraint::NotNull)
             };
-            let is_derived = crate::oid::derived::is_member(oid);
+            let is_derived = sql_types::oid::derived::is_member(oid);
             check.or_else(key).or_else(trigger).or_else(|| is_derived.then(not_null).flatten()).or_else(
                 || {
                     let derived = catalog.derived_keys(t);
@@ -51,7 +54,7 @@ pub fn find<'a>(names: &Names<'a>, oid: Oid) -> Option<Constraint<'a>> {
         }
         Descriptor::Type(ty) => match &ty.definition {
             TypeDefinition::Domain(domain)
-                if domain.not_null && crate::oid::derived::not_null(ty.oid, 1) == oid =>
+                if domain.not_null && sql_types::oid::derived::not_null(ty.oid, 1) == oid =>
             {
                 Some(Constraint::DomainNotNull)
             }

@@ -16,20 +16,21 @@ use super::publication::{self, PG_PUBLICATION};
 use super::relation::PG_CLASS;
 use super::text_search::{PG_TS_CONFIG, PG_TS_DICT};
 use super::views::{bound_view, own_views};
-use crate::bind::{TextKind, keys_relied_on, stored_mentions};
-use crate::catalog::builtin::value::{letter, oid};
-use crate::catalog::builtin::{self, Row};
-use crate::catalog::{
+use sql_bind::bind::{TextKind, keys_relied_on, stored_mentions};
+use sql_catalog::catalog::builtin::value::{letter, oid};
+use sql_catalog::catalog::builtin::{self, Row};
+use sql_catalog::catalog::{
     Bindings, Column, Descriptor, EXTENSION_KEY, ExpressionOwner, ExtensionDescriptor, StoredQuery,
     StoredRowType, TableDescriptor, Trigger, TypeDefinition, UserCastMethod, ViewDescriptor, domain_row,
     stored_functions, virtual_table,
 };
-use crate::oid::derived;
-use crate::privilege::need::relations_read;
-use crate::registry::{RangeRow, Registry, extension};
-use crate::types::Datum;
-use crate::words::MemberKind;
-use crate::{Oid, Result, privilege};
+use sql_catalog::privilege;
+use sql_catalog::privilege::need::relations_read;
+use sql_syntax::words::MemberKind;
+use sql_types::oid::derived;
+use sql_types::registry::{RangeRow, Registry, extension};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result};
 use std::collections::BTreeSet;
 
 pub(crate) const PG_ATTRDEF: Oid = Oid(2604);
@@ -452,7 +453,7 @@ pub(super) fn address(descriptor: &Descriptor) -> Option<(Oid, Oid)> {
         Descriptor::TextSearchDictionary(_) => PG_TS_DICT,
         Descriptor::Foreign(it) => super::foreign_data::catalog_of(it),
         Descriptor::EventTrigger(_) => PG_EVENT_TRIGGER,
-        Descriptor::Subscription(_) => crate::catalog::PG_SUBSCRIPTION,
+        Descriptor::Subscription(_) => sql_catalog::catalog::PG_SUBSCRIPTION,
         Descriptor::Operator(_) => PG_OPERATOR,
         Descriptor::OperatorFamily(it) => super::operator_family::catalog_of(it),
         Descriptor::Publication(_) => PG_PUBLICATION,

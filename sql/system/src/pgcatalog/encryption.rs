@@ -3,13 +3,13 @@
 use super::CatalogCx;
 use super::cluster::{number, reads_all};
 use super::history_pages::records;
-use crate::Result;
-use crate::catalog::VirtualTable;
-use crate::catalog::builtin::Row;
-use crate::catalog::builtin::value::{named, optional};
-use crate::shared::backup_values::time_of;
-use crate::types::Datum;
 use cluster::proto::history::{Read, Record, Topic, record::Body};
+use sql_catalog::catalog::VirtualTable;
+use sql_catalog::catalog::builtin::Row;
+use sql_catalog::catalog::builtin::value::{named, optional};
+use sql_state::shared::backup_values::time_of;
+use sql_types::Result;
+use sql_types::types::Datum;
 use storage::Ts;
 
 pub(super) fn keys(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {

@@ -1,12 +1,13 @@
 //! `pg_event_trigger`.
 
+use sql_catalog::catalog::EventTriggerDescriptor;
+use sql_catalog::catalog::builtin::Row;
+use sql_catalog::catalog::builtin::value::{letter, name, oid, texts};
+use sql_syntax::words::Fires;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result};
+
 use super::CatalogCx;
-use crate::catalog::EventTriggerDescriptor;
-use crate::catalog::builtin::Row;
-use crate::catalog::builtin::value::{letter, name, oid, texts};
-use crate::types::Datum;
-use crate::words::Fires;
-use crate::{Oid, Result};
 
 pub(crate) const PG_EVENT_TRIGGER: Oid = Oid(3466);
 

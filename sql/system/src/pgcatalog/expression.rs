@@ -15,22 +15,23 @@ mod call;
 mod json;
 mod xml;
 
-use super::query::ColumnNames;
-use crate::bind::{BindContext, Names, ParamTypes, bind_shown, bind_stored_shown, bind_trigger_condition};
-use crate::catalog::{
+use sql_bind::bind::{BindContext, Names, ParamTypes, bind_shown, bind_stored_shown, bind_trigger_condition};
+use sql_catalog::catalog::{
     CatalogSnapshot, Column, Descriptor, Domain, StoredRelation, TableDescriptor, domain_row,
 };
-use crate::info::SessionInfo;
-use crate::ir::{
+use sql_catalog::ir::{
     BoolTest, COLLATION_KEY, COLLATION_KEY_TEXT, CastKind, Expr, ExprKind, FromColumn, FromEntry, FromKind,
     GivenSlot, Query, ROW_COLLATION_KEY, RowCompareOp, SessionValue, SubqueryKind, Subscript,
 };
-use crate::quote::{quote_identifier, quote_standard};
-use crate::registry::Registry;
-use crate::types::format::OutputFormat;
-use crate::types::scalar::is_reg;
-use crate::types::{Datum, Io, TypeRef};
-use crate::{Oid, Result};
+use sql_state::info::SessionInfo;
+use sql_types::quote::{quote_identifier, quote_standard};
+use sql_types::registry::Registry;
+use sql_types::types::format::OutputFormat;
+use sql_types::types::scalar::is_reg;
+use sql_types::types::{Datum, Io, TypeRef};
+use sql_types::{Oid, Result};
+
+use super::query::ColumnNames;
 
 /// What an expression is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -327,7 +328,7 @@ pub(super) struct Printer<'a> {
 /// The columns that an expression can name.
 pub(super) enum Scope<'a> {
     /// None: it has the names of the parameters.
-    Function(&'a crate::catalog::FunctionDescriptor),
+    Function(&'a sql_catalog::catalog::FunctionDescriptor),
     /// The value that a domain's check looks at.
     Value,
     /// Those of one table, behind a name if there is one.

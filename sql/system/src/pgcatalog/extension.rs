@@ -1,13 +1,13 @@
 //! Extensions: those that a database has, and those that it could have.
 
 use super::{CatalogCx, depend, privilege};
-use crate::catalog::builtin::Row;
-use crate::catalog::builtin::value::{flag, letter, name, named, oid, oids, optional, texts};
-use crate::catalog::{AclItem, ExtensionDescriptor, PLPGSQL_EXTENSION, VirtualTable};
-use crate::registry::extension::{ALL, Known, PLPGSQL};
-use crate::shared::extension_files::{Control, ExtensionFiles};
-use crate::types::{ArrayValue, Datum};
-use crate::{Oid, Result};
+use sql_catalog::catalog::builtin::Row;
+use sql_catalog::catalog::builtin::value::{flag, letter, name, named, oid, oids, optional, texts};
+use sql_catalog::catalog::{AclItem, ExtensionDescriptor, PLPGSQL_EXTENSION, VirtualTable};
+use sql_state::shared::extension_files::{Control, ExtensionFiles};
+use sql_types::registry::extension::{ALL, Known, PLPGSQL};
+use sql_types::types::{ArrayValue, Datum};
+use sql_types::{Oid, Result};
 use std::sync::Arc;
 
 /// The catalog `pg_extension`.

@@ -1,13 +1,14 @@
 //! Foreign-data wrappers, servers and foreign tables, in `pg_catalog` and in `information_schema`.
 
+use sql_catalog::catalog::builtin::Row;
+use sql_catalog::catalog::builtin::value::{name, named, oid, optional};
+use sql_catalog::catalog::{Descriptor, ForeignDescriptor, VirtualTable};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result};
+
 use super::information_schema::{sees, sees_table};
 use super::relation::options;
 use super::{CatalogCx, constraint, privilege};
-use crate::catalog::builtin::Row;
-use crate::catalog::builtin::value::{name, named, oid, optional};
-use crate::catalog::{Descriptor, ForeignDescriptor, VirtualTable};
-use crate::types::Datum;
-use crate::{Oid, Result};
 
 pub(crate) const PG_FOREIGN_DATA_WRAPPER: Oid = Oid(2328);
 pub(crate) const PG_FOREIGN_SERVER: Oid = Oid(1417);

@@ -1,16 +1,17 @@
 //! `pg_stats_ext` and `pg_statistic_ext_data`: what ANALYZE found out for CREATE STATISTICS.
 
+use sql_catalog::catalog::builtin::Row;
+use sql_catalog::catalog::builtin::value::{letter, name, named, oid, optional};
+use sql_catalog::catalog::{ExtendedStatistics, TableDescriptor, VirtualTable};
+use sql_catalog::privilege::disclosure::Source;
+use sql_catalog::statistics::{Dependency, GroupStatistics};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result};
+
 use super::CatalogCx;
 use super::constraint::tables;
 use super::expression::Style;
 use super::policy::expressions;
-use crate::catalog::builtin::Row;
-use crate::catalog::builtin::value::{letter, name, named, oid, optional};
-use crate::catalog::{ExtendedStatistics, TableDescriptor, VirtualTable};
-use crate::privilege::disclosure::Source;
-use crate::statistics::{Dependency, GroupStatistics};
-use crate::types::Datum;
-use crate::{Oid, Result};
 
 /// Calls `row` for each statistics object that was analyzed, with its distinct counts and its dependencies. They reveal the
 /// contents: only the owner of the table sees them.

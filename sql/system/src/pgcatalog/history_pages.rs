@@ -1,13 +1,13 @@
 //! Asks the nodes one after the other, a page at a time, so that a long history takes little memory. A node that does not answer
 //! is named in a warning.
 
-use crate::info::SessionInfo;
-use crate::info::effects::{Effect, Effects};
-use crate::privilege::disclosure::{Source, Viewer};
-use crate::shared::Cluster;
-use crate::shared::peers::block_on;
-use crate::{Oid, Result, SqlError, SqlState};
 use cluster::proto::history::{Page, Read, Record, Request, record::Body, request::Kind};
+use sql_catalog::privilege::disclosure::{Source, Viewer};
+use sql_state::info::SessionInfo;
+use sql_state::info::effects::{Effect, Effects};
+use sql_state::shared::Cluster;
+use sql_state::shared::peers::block_on;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 
 struct Nodes {

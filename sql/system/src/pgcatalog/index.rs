@@ -2,16 +2,16 @@
 
 use super::CatalogCx;
 use super::expression::{StoredExprKind, node_list, node_tree};
-use crate::bind::Names;
-use crate::catalog::builtin::value::{count, flag, int2vector, oid, oidvector};
-use crate::catalog::builtin::{self, Row};
-use crate::catalog::{
+use rustc_hash::FxHashMap;
+use sql_bind::bind::Names;
+use sql_catalog::catalog::builtin::value::{count, flag, int2vector, oid, oidvector};
+use sql_catalog::catalog::builtin::{self, Row};
+use sql_catalog::catalog::{
     AccessMethod, CatalogSnapshot, Descriptor, IndexColumn, IndexDescriptor, TableDescriptor,
 };
-use crate::registry::{Registry, extension};
-use crate::types::Datum;
-use crate::{Oid, Result};
-use rustc_hash::FxHashMap;
+use sql_types::registry::{Registry, extension};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result};
 use std::sync::OnceLock;
 
 /// The operator class of a type for an access method: the one of that name, or the default one.
@@ -24,7 +24,7 @@ pub fn class_for(
     let registry = Registry::get();
     let any = match registry.type_by_oid(ty) {
         _ if registry.array_element(ty).is_some() => Oid::ANYARRAY,
-        _ if crate::types::range::is_multirange(ty) => Oid::ANYMULTIRANGE,
+        _ if sql_types::types::range::is_multirange(ty) => Oid::ANYMULTIRANGE,
         Some(row) if row.category == 'R' => Oid::ANYRANGE,
         Some(row) if row.name == "varchar" => Oid::TEXT,
         Some(_) if ty == Oid::EARTH => Oid::CUBE,

@@ -14,20 +14,23 @@ pub(super) use constraints::{
     referential_constraints, table_constraints,
 };
 
+use sql_catalog::catalog::builtin::Row;
+use sql_catalog::catalog::builtin::acl::is_secret;
+use sql_catalog::catalog::builtin::value::{name, optional, yes};
+use sql_catalog::catalog::{
+    AclItem, CheckOption, Column, Descriptor, Membership, TableDescriptor, ViewDescriptor,
+};
+use sql_catalog::privilege::Object;
+use sql_catalog::privilege::member::{DATABASE_OWNER, has_privileges_of, is_member};
+use sql_syntax::words::{ObjectKind, TriggerEvent};
+use sql_types::types::{Datum, format_type};
+use sql_types::{Oid, Result};
+
 use super::expression::Style;
 use super::privilege::{allowed, parse};
 use super::updatable::{self, Triggers};
 use super::views::{own_views, view_definition};
 use super::{CatalogCx, sequence};
-use crate::catalog::builtin::Row;
-use crate::catalog::builtin::acl::is_secret;
-use crate::catalog::builtin::value::{name, optional, yes};
-use crate::catalog::{AclItem, CheckOption, Column, Descriptor, Membership, TableDescriptor, ViewDescriptor};
-use crate::privilege::Object;
-use crate::privilege::member::{DATABASE_OWNER, has_privileges_of, is_member};
-use crate::types::{Datum, format_type};
-use crate::words::{ObjectKind, TriggerEvent};
-use crate::{Oid, Result};
 
 fn database(cx: &CatalogCx<'_>) -> Datum {
     name(&*cx.session.database_name)

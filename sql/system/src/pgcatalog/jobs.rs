@@ -1,14 +1,14 @@
 //! `pg_jobs`, which PostgreSQL does not have, and `pg_stat_progress_create_index`.
 
 use super::CatalogCx;
-use crate::catalog::VirtualTable;
-use crate::catalog::builtin::Row;
-use crate::catalog::builtin::value::{name, named, oid, optional};
-use crate::privilege::disclosure::{REDACTED, Source};
-use crate::shared::jobs::Job;
-use crate::shared::{JobKind, JobState};
-use crate::types::Datum;
-use crate::{Oid, Result};
+use sql_catalog::catalog::VirtualTable;
+use sql_catalog::catalog::builtin::Row;
+use sql_catalog::catalog::builtin::value::{name, named, oid, optional};
+use sql_catalog::privilege::disclosure::{REDACTED, Source};
+use sql_state::shared::jobs::Job;
+use sql_state::shared::{JobKind, JobState};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result};
 use std::sync::Arc;
 
 /// The jobs of all databases.

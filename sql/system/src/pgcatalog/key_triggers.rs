@@ -1,15 +1,16 @@
 //! The internal triggers by which PostgreSQL checks foreign keys and deferrable keys. Nothing runs them here: they are
 //! computed, for those who read `pg_trigger`.
 
-use super::comment::PG_TRIGGER;
-use super::parts;
-use crate::Oid;
-use crate::catalog::{
+use sql_catalog::catalog::{
     CatalogSnapshot, ForeignKey, IndexDescriptor, ReferentialAction, TableDescriptor, Trigger,
     TriggerConstraint,
 };
-use crate::oid::derived::member;
-use crate::words::{Fires, TriggerEvent, TriggerTiming};
+use sql_syntax::words::{Fires, TriggerEvent, TriggerTiming};
+use sql_types::Oid;
+use sql_types::oid::derived::member;
+
+use super::comment::PG_TRIGGER;
+use super::parts;
 
 /// `unique_key_recheck`, `RI_FKey_check_ins`. Each function for an UPDATE has the OID after that for an INSERT or DELETE.
 const RECHECK: u32 = 1250;

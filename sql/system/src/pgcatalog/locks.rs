@@ -3,11 +3,11 @@
 //! A transaction that has an id holds a `transactionid` lock on it. Only the session's own `virtualxid` lock is shown.
 
 use super::CatalogCx;
-use crate::catalog::builtin::Row;
-use crate::shared::PreparedInfo;
-use crate::txn_error::mode_name;
-use crate::types::Datum;
-use crate::{Oid, Result};
+use sql_catalog::catalog::builtin::Row;
+use sql_catalog::txn_error::mode_name;
+use sql_state::shared::PreparedInfo;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result};
 use std::collections::BTreeMap;
 use txn::{LockEntry, LockObject, LockedThing, TableMode};
 

@@ -1,10 +1,11 @@
 //! `pg_operator`.
 
+use sql_catalog::catalog::builtin::value::{flag, letter, name, oid};
+use sql_catalog::catalog::builtin::{self, Row};
+use sql_catalog::catalog::{Descriptor, OperatorDescriptor};
+use sql_types::{Oid, Result};
+
 use super::CatalogCx;
-use crate::catalog::builtin::value::{flag, letter, name, oid};
-use crate::catalog::builtin::{self, Row};
-use crate::catalog::{Descriptor, OperatorDescriptor};
-use crate::{Oid, Result};
 
 pub(crate) const PG_OPERATOR: Oid = Oid(2617);
 

@@ -1,13 +1,14 @@
 //! `pg_opfamily`, `pg_opclass`, `pg_amop` and `pg_amproc`.
 
+use sql_catalog::catalog::builtin::value::{flag, letter, name, oid};
+use sql_catalog::catalog::builtin::{self, Row};
+use sql_catalog::catalog::{FamilyMember, OperatorFamilyDescriptor, VirtualTable};
+use sql_syntax::words::MemberKind;
+use sql_types::oid::derived;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result};
+
 use super::CatalogCx;
-use crate::catalog::builtin::value::{flag, letter, name, oid};
-use crate::catalog::builtin::{self, Row};
-use crate::catalog::{FamilyMember, OperatorFamilyDescriptor, VirtualTable};
-use crate::oid::derived;
-use crate::types::Datum;
-use crate::words::MemberKind;
-use crate::{Oid, Result};
 
 pub(crate) const PG_OPCLASS: Oid = Oid(2616);
 pub(crate) const PG_OPFAMILY: Oid = Oid(2753);

@@ -5,20 +5,21 @@ mod constraint;
 
 pub use constraint::partition_constraint_text;
 
+use sql_bind::bind::Names;
+use sql_catalog::catalog::builtin::Row;
+use sql_catalog::catalog::builtin::value::{count, flag, int2vector, letter, named, oid, oidvector};
+use sql_catalog::catalog::{
+    AccessMethod, CatalogSnapshot, Descriptor, IndexColumn, PartitionBound, PartitionStrategy, RangeEdge,
+    TableDescriptor, VirtualTable,
+};
+use sql_types::quote::{quote_identifier, quote_standard};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result};
+
 use super::constraint::tables;
 use super::expression::{self, StoredExprKind, Style, is_bare};
 use super::index::class_name;
 use super::{CatalogCx, class_of};
-use crate::bind::Names;
-use crate::catalog::builtin::Row;
-use crate::catalog::builtin::value::{count, flag, int2vector, letter, named, oid, oidvector};
-use crate::catalog::{
-    AccessMethod, CatalogSnapshot, Descriptor, IndexColumn, PartitionBound, PartitionStrategy, RangeEdge,
-    TableDescriptor, VirtualTable,
-};
-use crate::quote::{quote_identifier, quote_standard};
-use crate::types::Datum;
-use crate::{Oid, Result};
 
 /// The collation that a part of a key has without COLLATE.
 fn own_collation(catalog: &CatalogSnapshot, table: &TableDescriptor, part: &IndexColumn) -> Oid {

@@ -6,10 +6,10 @@
 use super::comment::{PG_CONSTRAINT, PG_TRIGGER};
 use super::depend::{PG_ATTRDEF, PG_POLICY, PG_REWRITE, PG_STATISTIC_EXT};
 use super::key_triggers;
-use crate::Oid;
-use crate::catalog::{CatalogSnapshot, Descriptor, TableDescriptor};
-use crate::oid::derived::{member, not_null};
 use rustc_hash::FxHashMap;
+use sql_catalog::catalog::{CatalogSnapshot, Descriptor, TableDescriptor};
+use sql_types::Oid;
+use sql_types::oid::derived::{member, not_null};
 
 struct Holders(FxHashMap<Oid, Oid>);
 

@@ -1,15 +1,16 @@
 //! `pg_policy`, `pg_policies`, `pg_statistic_ext`.
 
+use sql_bind::bind::{Names, bind_policy_shown};
+use sql_catalog::catalog::builtin::Row;
+use sql_catalog::catalog::builtin::value::{flag, int2vector, letter, name, named, oid, oids, optional};
+use sql_catalog::catalog::{ExtendedStatistics, Policy, PolicyPredicate, TableDescriptor, VirtualTable};
+use sql_types::quote::quote_identifier;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result};
+
 use super::CatalogCx;
 use super::constraint::tables;
 use super::expression::{self, StoredExprKind, Style};
-use crate::bind::{Names, bind_policy_shown};
-use crate::catalog::builtin::Row;
-use crate::catalog::builtin::value::{flag, int2vector, letter, name, named, oid, oids, optional};
-use crate::catalog::{ExtendedStatistics, Policy, PolicyPredicate, TableDescriptor, VirtualTable};
-use crate::quote::quote_identifier;
-use crate::types::Datum;
-use crate::{Oid, Result};
 
 fn predicate(names: &Names<'_>, table: &TableDescriptor, policy: Option<PolicyPredicate<'_>>) -> Datum {
     let shown = policy.map(|policy| match bind_policy_shown(names.catalog, names.session, table, policy) {
@@ -106,7 +107,7 @@ pub(super) fn expressions(
 /// The statistics object of that OID, with its table.
 fn find<'a>(names: &Names<'a>, wanted: Oid) -> Option<(&'a TableDescriptor, &'a ExtendedStatistics)> {
     names.catalog.objects().find_map(|d| match &**d {
-        crate::catalog::Descriptor::Table(table) => {
+        sql_catalog::catalog::Descriptor::Table(table) => {
             Some((table, table.statistics.iter().find(|s| s.oid == wanted)?))
         }
         _ => None,

@@ -1,12 +1,12 @@
 //! Privileges as text: the argument of the `has_…_privilege` functions, and lists of them.
 
-use crate::bind::Names;
-use crate::catalog::{AclItem, CatalogSnapshot};
-use crate::privilege::Object;
-use crate::privilege::item::item_text;
-use crate::types::Datum;
-use crate::words::{ObjectKind, Privileges};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_bind::bind::Names;
+use sql_catalog::catalog::{AclItem, CatalogSnapshot};
+use sql_catalog::privilege::Object;
+use sql_catalog::privilege::item::item_text;
+use sql_syntax::words::{ObjectKind, Privileges};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
 
 /// One alternative of a privilege argument: `SELECT WITH GRANT OPTION`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,13 +3,13 @@
 use super::CatalogCx;
 use super::expression::{self, StoredExprKind, Style};
 use super::partition::ancestors;
-use crate::bind::Names;
-use crate::catalog::builtin::Row;
-use crate::catalog::builtin::value::{flag, int2vector, name, oid, optional};
-use crate::catalog::{CatalogSnapshot, Descriptor, PublicationDescriptor, PublicationMember};
-use crate::types::Datum;
-use crate::words::TriggerEvent::{Delete, Insert, Truncate, Update};
-use crate::{Oid, Result};
+use sql_bind::bind::Names;
+use sql_catalog::catalog::builtin::Row;
+use sql_catalog::catalog::builtin::value::{flag, int2vector, name, oid, optional};
+use sql_catalog::catalog::{CatalogSnapshot, Descriptor, PublicationDescriptor, PublicationMember};
+use sql_syntax::words::TriggerEvent::{Delete, Insert, Truncate, Update};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result};
 use std::collections::HashSet;
 
 pub(crate) const PG_PUBLICATION: Oid = Oid(6104);

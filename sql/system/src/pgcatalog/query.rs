@@ -18,19 +18,20 @@ pub(crate) use body::unquoted_body;
 pub(super) use columns::ColumnNames;
 pub(crate) use rule::rule_definition;
 
-use super::expression::{Printer, Scope, Style};
-use crate::Oid;
-use crate::bind::{Names, function_shown, same_expr, system_column_name, without_collation};
-use crate::catalog::StoredRelation;
-use crate::ir::{
+use sql_bind::bind::{Names, function_shown, same_expr, system_column_name, without_collation};
+use sql_catalog::catalog::StoredRelation;
+use sql_catalog::ir::{
     Aggregate, ColumnRef, Cte, CteBody, Distinct, Expr, ExprKind, Frame, FrameBound, FrameExclude, FrameMode,
     FromEntry, FromIndex, FromItem, FromKind, Query, SetOp, SetOpKind, SortKey, Target, WindowCall,
     WindowSpec,
 };
-use crate::quote::quote_identifier;
-use crate::registry::{AggregateKind, Registry};
-use crate::syntax::traversal::SearchOrder;
-use crate::types::Datum;
+use sql_syntax::traversal::SearchOrder;
+use sql_types::Oid;
+use sql_types::quote::quote_identifier;
+use sql_types::registry::{AggregateKind, Registry};
+use sql_types::types::Datum;
+
+use super::expression::{Printer, Scope, Style};
 
 /// How far the insides of a query's clauses come after the query itself.
 const CLAUSE: usize = 8;
@@ -478,7 +479,7 @@ impl<'a> Printer<'a> {
         }
     }
 
-    pub(super) fn function_name(&self, function: crate::Oid) -> String {
+    pub(super) fn function_name(&self, function: sql_types::Oid) -> String {
         let own = Registry::get().proc(without_collation(function)).map(|row| self.names.function_shown(row));
         let user = || self.names.catalog.function(function).map(|found| function_shown(self.names, found));
         own.or_else(user).unwrap_or_else(|| "?".to_owned())

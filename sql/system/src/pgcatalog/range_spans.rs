@@ -2,12 +2,12 @@
 
 use super::CatalogCx;
 use super::cluster::{key, number, reads_all};
-use crate::catalog::builtin::Row;
-use crate::catalog::builtin::value::{name, named, oid};
-use crate::catalog::keys::stored_prefixes;
-use crate::catalog::{GroupMember, TableGroup, VirtualTable};
-use crate::types::{self, Datum};
-use crate::{Oid, Result};
+use sql_catalog::catalog::builtin::Row;
+use sql_catalog::catalog::builtin::value::{name, named, oid};
+use sql_catalog::catalog::keys::stored_prefixes;
+use sql_catalog::catalog::{GroupMember, TableGroup, VirtualTable};
+use sql_types::types::{self, Datum};
+use sql_types::{Oid, Result};
 use std::collections::{BTreeMap, HashMap};
 use storage::engine::Span;
 use storage::key::{KeyDatum, prefix_span};

@@ -1,27 +1,28 @@
 //! `pg_class`.
 
-use super::comment::PG_PROC;
-use super::{CatalogCx, column_statistics, partition, privilege};
-use crate::bind::Names;
-use crate::bind::names::{builtin_index, builtin_indexes};
-use crate::catalog::builtin::acl::initial_acl;
-use crate::catalog::builtin::value::{count, flag, letter, name, oid, optional, texts};
-use crate::catalog::builtin::{self, Row, rows_of};
-use crate::catalog::{
+use sql_bind::bind::Names;
+use sql_bind::bind::names::{builtin_index, builtin_indexes};
+use sql_catalog::catalog::builtin::acl::initial_acl;
+use sql_catalog::catalog::builtin::value::{count, flag, letter, name, oid, optional, texts};
+use sql_catalog::catalog::builtin::{self, Row, rows_of};
+use sql_catalog::catalog::{
     CatalogSnapshot, Descriptor, Persistence, TableDescriptor, TablespaceDescriptor, VirtualTable,
     virtual_table_by_oid,
 };
-use crate::oid::derived;
-use crate::privilege::{builtin_acl, extension_acl};
-use crate::types::Datum;
-use crate::words::ReplicaIdentity;
-use crate::{Oid, Result};
+use sql_catalog::privilege::{builtin_acl, extension_acl};
+use sql_syntax::words::ReplicaIdentity;
+use sql_types::oid::derived;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result};
+
+use super::comment::PG_PROC;
+use super::{CatalogCx, column_statistics, partition, privilege};
 
 /// The table access method that PostgreSQL names `heap`: here rows by key, in the LSM.
 const HEAP: Oid = Oid(2);
 pub(super) const BTREE: Oid = Oid(403);
 /// `pg_class` itself.
-pub use crate::catalog::builtin::PG_CLASS;
+pub use sql_catalog::catalog::builtin::PG_CLASS;
 
 /// What differs between the kinds of relations.
 struct Class<'a> {
@@ -229,9 +230,9 @@ fn own<'a>(names: &Names<'_>, descriptor: &'a Descriptor) -> Option<Class<'a>> {
             owner: t.owner,
             method: match t.method() {
                 _ if t.partitioned.is_some() || t.foreign.is_some() => Oid::NONE,
-                crate::words::TableMethod::Heap => HEAP,
+                sql_syntax::words::TableMethod::Heap => HEAP,
                 // Names in `pg_am` are unique, so tables and indexes share the row.
-                crate::words::TableMethod::Btree => BTREE,
+                sql_syntax::words::TableMethod::Btree => BTREE,
             },
             file: file_of(catalog, descriptor),
             tablespace: t.tablespace,

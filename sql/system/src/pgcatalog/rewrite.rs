@@ -3,16 +3,17 @@
 //! `ev_action` is a node tree in PostgreSQL's text format with only the target list filled in. Clients such as PostgREST read it
 //! to learn which column of a table is behind each column of a view.
 
+use sql_catalog::catalog::builtin::Row;
+use sql_catalog::catalog::builtin::value::{flag, letter, name, oid, optional};
+use sql_catalog::catalog::{Descriptor, RuleDescriptor, ViewDescriptor};
+use sql_syntax::words::{Fires, TriggerEvent};
+use sql_types::{Oid, Result};
+
 use super::CatalogCx;
 use super::depend::{rule_of, with_rules};
 use super::expression::Style;
 use super::query::rule_definition;
 use super::views::bound_view;
-use crate::catalog::builtin::Row;
-use crate::catalog::builtin::value::{flag, letter, name, oid, optional};
-use crate::catalog::{Descriptor, RuleDescriptor, ViewDescriptor};
-use crate::words::{Fires, TriggerEvent};
-use crate::{Oid, Result};
 
 pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let rule = |view: &ViewDescriptor| {

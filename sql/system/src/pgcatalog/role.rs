@@ -1,12 +1,12 @@
 //! `pg_authid` and the views over it, `pg_auth_members`, `pg_db_role_setting`.
 
 use super::CatalogCx;
-use crate::catalog::builtin::Row;
-use crate::catalog::builtin::value::{flag, name, oid, oids, optional, texts};
-use crate::catalog::{Descriptor, Membership, NEWER_ROLES, RoleDescriptor};
-use crate::privilege::grantor::role_grants;
-use crate::types::Datum;
-use crate::{Oid, Result};
+use sql_catalog::catalog::builtin::Row;
+use sql_catalog::catalog::builtin::value::{flag, name, oid, oids, optional, texts};
+use sql_catalog::catalog::{Descriptor, Membership, NEWER_ROLES, RoleDescriptor};
+use sql_catalog::privilege::grantor::role_grants;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result};
 use std::collections::{BTreeMap, HashMap};
 
 /// The roles of the catalog, by OID.
@@ -103,7 +103,7 @@ pub(super) fn members(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
         .collect();
     let row = |member: &RoleDescriptor, (at, m): (u32, &Membership)| {
         let (own, inherits) =
-            (crate::oid::derived::member(member.oid, at), m.inherit.unwrap_or(member.inherit));
+            (sql_types::oid::derived::member(member.oid, at), m.inherit.unwrap_or(member.inherit));
         vec![
             oid(m.role),
             oid(member.oid),

@@ -2,19 +2,19 @@
 
 pub(crate) use super::query::unquoted_body;
 use super::{CatalogCx, expression, privilege};
-use crate::bind::Names;
-use crate::bind::names::function::qualified;
-use crate::catalog::builtin::value::{
+use sql_bind::bind::Names;
+use sql_bind::bind::names::function::qualified;
+use sql_catalog::catalog::builtin::value::{
     count, flag, letter, letters, name, named, oid, oids, oidvector, texts,
 };
-use crate::catalog::builtin::{self, Row, definition};
-use crate::catalog::{Descriptor, FunctionArg, FunctionDescriptor};
-use crate::quote::{quote_identifier, quote_standard};
-use crate::registry::{ProcKind, Registry};
-use crate::settings::split_identifiers;
-use crate::types::{Datum, TypeRef};
-use crate::words::FunctionLanguage;
-use crate::{Oid, Result};
+use sql_catalog::catalog::builtin::{self, Row, definition};
+use sql_catalog::catalog::{Descriptor, FunctionArg, FunctionDescriptor};
+use sql_catalog::settings::split_identifiers;
+use sql_syntax::words::FunctionLanguage;
+use sql_types::quote::{quote_identifier, quote_standard};
+use sql_types::registry::{ProcKind, Registry};
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result};
 
 /// Columns of `pg_proc` by position.
 const LEAKPROOF: usize = 11;
@@ -25,7 +25,7 @@ const PARALLEL: usize = 15;
 pub(super) fn rows(cx: &CatalogCx<'_>, only: Oid) -> Result<Vec<Row>> {
     Ok(super::changed_builtins::with_privileges(
         cx,
-        crate::catalog::BuiltinClass::Function,
+        sql_catalog::catalog::BuiltinClass::Function,
         as_created(cx, only)?,
     ))
 }
@@ -202,7 +202,7 @@ fn volatility(letter: char) -> &'static str {
 }
 
 /// `pg_get_functiondef`.
-pub fn definition(names: &Names<'_>, function: &FunctionDescriptor) -> crate::Result<String> {
+pub fn definition(names: &Names<'_>, function: &FunctionDescriptor) -> sql_types::Result<String> {
     let word = |is_so: bool, word: &'static str| if is_so { word } else { "" };
     let mut options = [
         volatility(function.volatility),

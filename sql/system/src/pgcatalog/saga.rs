@@ -1,10 +1,11 @@
 //! `pg_saga_definitions`, which PostgreSQL does not have.
 
+use sql_catalog::catalog::SagaDescriptor;
+use sql_catalog::catalog::builtin::Row;
+use sql_catalog::catalog::builtin::value::{name, optional};
+use sql_types::Result;
+
 use super::{CatalogCx, privilege};
-use crate::Result;
-use crate::catalog::SagaDescriptor;
-use crate::catalog::builtin::Row;
-use crate::catalog::builtin::value::{name, optional};
 
 pub(super) fn definitions(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let names = cx.names();

@@ -1,13 +1,14 @@
 //! `pg_sequence` and `pg_sequences`.
 
+use sql_catalog::catalog::builtin::Row;
+use sql_catalog::catalog::builtin::value::{flag, name, oid, optional};
+use sql_catalog::catalog::{Descriptor, SequenceDescriptor};
+use sql_catalog::privilege::need::require_sequence;
+use sql_syntax::words::Privileges;
+use sql_types::Result;
+use sql_types::types::Datum;
+
 use super::CatalogCx;
-use crate::Result;
-use crate::catalog::builtin::Row;
-use crate::catalog::builtin::value::{flag, name, oid, optional};
-use crate::catalog::{Descriptor, SequenceDescriptor};
-use crate::privilege::need::require_sequence;
-use crate::types::Datum;
-use crate::words::Privileges;
 
 /// All sequences, by OID.
 pub(super) fn all<'a>(cx: &CatalogCx<'a>) -> Vec<&'a SequenceDescriptor> {

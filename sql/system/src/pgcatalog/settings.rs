@@ -1,17 +1,18 @@
 //! `pg_settings`: what the session's settings are, with PostgreSQL's descriptions; and the other views of the configuration.
 
+use sql_catalog::catalog::VirtualTable;
+use sql_catalog::catalog::builtin::Row;
+use sql_catalog::catalog::builtin::definition::File;
+use sql_catalog::catalog::builtin::value::{flag, name, named, optional, texts};
+use sql_catalog::privilege::disclosure::Source;
+use sql_catalog::settings::{Defaults, find};
+use sql_state::shared::{MappingRow, RuleRow};
+use sql_types::types::datetime::MICROS_PER_SECOND;
+use sql_types::types::datetime::abbreviation::{self, Meaning};
+use sql_types::types::{Datum, Interval};
+use sql_types::{Result, SqlError, SqlState};
+
 use super::CatalogCx;
-use crate::catalog::VirtualTable;
-use crate::catalog::builtin::Row;
-use crate::catalog::builtin::definition::File;
-use crate::catalog::builtin::value::{flag, name, named, optional, texts};
-use crate::privilege::disclosure::Source;
-use crate::settings::{Defaults, find};
-use crate::shared::{MappingRow, RuleRow};
-use crate::types::datetime::MICROS_PER_SECOND;
-use crate::types::datetime::abbreviation::{self, Meaning};
-use crate::types::{Datum, Interval};
-use crate::{Result, SqlError, SqlState};
 
 /// Suffixes of values, in the smallest unit of their kind (bytes, microseconds).
 const UNITS: &[(&str, f64)] = &[

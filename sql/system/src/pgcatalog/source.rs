@@ -1,5 +1,10 @@
 //! Where each virtual table gets its rows: one line per relation.
 
+use sql_catalog::catalog::builtin::{self, Row};
+use sql_catalog::catalog::{CatalogSnapshot, VirtualTable};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError};
+
 use super::information_schema::{self, privileges, routines, types as standard, usage};
 use super::{
     CatalogCx, activity, aggregate, attribute, backups, cast, changed_builtins, cluster, collation,
@@ -7,10 +12,6 @@ use super::{
     group_statistics, index, jobs, locks, operator, partition, policy, range_spans, relation, rewrite, role,
     routine, saga, sequence, settings, statistics, text_search, trigger, types, views,
 };
-use crate::catalog::builtin::{self, Row};
-use crate::catalog::{CatalogSnapshot, VirtualTable};
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError};
 
 type RowsFor = fn(&VirtualTable, &CatalogCx<'_>) -> Result<Vec<Row>>;
 type Rows = fn(&CatalogCx<'_>) -> Result<Vec<Row>>;
@@ -357,7 +358,7 @@ mod tests {
         for (schema, lines) in [("pg_catalog", PG_CATALOG), ("information_schema", INFORMATION_SCHEMA)] {
             for (name, _) in lines {
                 assert!(
-                    crate::catalog::virtual_table_in(
+                    sql_catalog::catalog::virtual_table_in(
                         sql_types::version::PostgresVersion::LATEST,
                         schema,
                         name

@@ -2,16 +2,16 @@
 //! above all, is 0.
 
 use super::{CatalogCx, constraint, database, sequence};
-use crate::bind::names;
-use crate::catalog::builtin::value::{name, oid, optional};
-use crate::catalog::builtin::{self, Row};
-use crate::catalog::{TableDescriptor, VirtualColumn, VirtualTable, virtual_tables};
-use crate::shared::stats::{
+use sql_bind::bind::names;
+use sql_catalog::catalog::builtin::value::{name, oid, optional};
+use sql_catalog::catalog::builtin::{self, Row};
+use sql_catalog::catalog::{TableDescriptor, VirtualColumn, VirtualTable, virtual_tables};
+use sql_state::shared::stats::{
     CountersPart, DatabaseCount, DatabaseCounters, RelationCount, RelationCounters, RelationKind,
     StatsCounters, micros_between,
 };
-use crate::types::{Datum, now};
-use crate::{Oid, Result};
+use sql_types::types::{Datum, now};
+use sql_types::{Oid, Result};
 use std::sync::Arc;
 
 /// Which relations a view shows, after its name.
@@ -197,7 +197,7 @@ pub(super) fn of_indexes(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<
 
 pub(super) fn of_sequences(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let names = cx.names();
-    let row = |s: &crate::catalog::SequenceDescriptor| {
+    let row = |s: &sql_catalog::catalog::SequenceDescriptor| {
         let schema = optional(names.schema(s.schema));
         counted(view, &[("relid", oid(s.oid)), ("schemaname", schema), ("relname", name(&s.name))])
     };

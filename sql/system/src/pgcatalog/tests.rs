@@ -1,9 +1,10 @@
 //! Checks that the rows of every virtual table match its columns.
 
+use sql_catalog::catalog::{CatalogSnapshot, virtual_table, virtual_tables};
+use sql_state::info::SessionInfo;
+
 use super::source;
 use super::*;
-use crate::catalog::{CatalogSnapshot, virtual_table, virtual_tables};
-use crate::info::SessionInfo;
 
 #[test]
 fn rows_have_a_value_for_each_column() {

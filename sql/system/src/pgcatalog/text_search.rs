@@ -1,13 +1,14 @@
 //! `pg_ts_config`, `pg_ts_config_map` and `pg_ts_dict`.
 
+use sql_catalog::catalog::builtin::value::{name, oid, optional};
+use sql_catalog::catalog::builtin::{self, Row};
+use sql_catalog::catalog::{Descriptor, TextSearchConfiguration, TextSearchDictionary};
+use sql_types::quote::{quote_identifier, quote_literal};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result};
+
 use super::CatalogCx;
 use super::token_type::DEFAULT_PARSER;
-use crate::catalog::builtin::value::{name, oid, optional};
-use crate::catalog::builtin::{self, Row};
-use crate::catalog::{Descriptor, TextSearchConfiguration, TextSearchDictionary};
-use crate::quote::{quote_identifier, quote_literal};
-use crate::types::Datum;
-use crate::{Oid, Result};
 
 pub(crate) const PG_TS_CONFIG: Oid = Oid(3602);
 pub(crate) const PG_TS_DICT: Oid = Oid(3600);

@@ -1,6 +1,6 @@
 //! The token types of the default text search parser.
 
-use crate::Oid;
+use sql_types::Oid;
 
 pub(crate) const DEFAULT_PARSER: Oid = Oid(3722);
 

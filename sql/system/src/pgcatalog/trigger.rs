@@ -4,15 +4,15 @@ use super::CatalogCx;
 use super::constraint::tables;
 use super::expression::{self, Style};
 use super::information_schema::{owns, sees_constraints};
-use crate::Result;
-use crate::bind::{Names, function_shown};
-use crate::catalog::builtin::value::{count, flag, int2vector, letter, name, named, oid, optional};
-use crate::catalog::builtin::{Row, definition};
-use crate::catalog::{TableDescriptor, Trigger, VirtualTable};
-use crate::quote::{quote_identifier, quote_standard};
-use crate::registry::Registry;
-use crate::types::Datum;
-use crate::words::{Deferral, Fires, TriggerEvent, TriggerTiming};
+use sql_bind::bind::{Names, function_shown};
+use sql_catalog::catalog::builtin::value::{count, flag, int2vector, letter, name, named, oid, optional};
+use sql_catalog::catalog::builtin::{Row, definition};
+use sql_catalog::catalog::{TableDescriptor, Trigger, VirtualTable};
+use sql_syntax::words::{Deferral, Fires, TriggerEvent, TriggerTiming};
+use sql_types::Result;
+use sql_types::quote::{quote_identifier, quote_standard};
+use sql_types::registry::Registry;
+use sql_types::types::Datum;
 use std::borrow::Cow;
 
 /// Events in the order that definitions name them: word and bit of `tgtype`.
@@ -77,12 +77,12 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let Some(view) = definition::virtual_table("pg_catalog", "pg_trigger") else { return Ok(vec![]) };
     let names = cx.names();
     // An internal trigger comes with an index.
-    let row = |table: &TableDescriptor, trigger: &Trigger, index: Option<crate::Oid>| {
+    let row = |table: &TableDescriptor, trigger: &Trigger, index: Option<sql_types::Oid>| {
         let events = EVENTS.iter().filter(|(event, ..)| trigger.events.contains(event));
         let kind = events.map(|(.., bit)| bit).sum::<i16>()
             + timing_bit(trigger)
             + if trigger.each_row { ROW } else { 0 };
-        let (constraint, none) = (trigger.constraint.as_ref(), crate::Oid::NONE);
+        let (constraint, none) = (trigger.constraint.as_ref(), sql_types::Oid::NONE);
         let args: Vec<u8> = trigger.args.iter().flat_map(|arg| arg.bytes().chain([0])).collect();
         let condition = trigger.condition.as_ref();
         let condition =

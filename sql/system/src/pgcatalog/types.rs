@@ -1,15 +1,16 @@
 //! `pg_type`, `pg_enum` and `pg_range`.
 
+use sql_bind::bind::Names;
+use sql_catalog::catalog::builtin::definition::INFORMATION_SCHEMA;
+use sql_catalog::catalog::builtin::value::{flag, letter, name, oid};
+use sql_catalog::catalog::builtin::{self, Row};
+use sql_catalog::catalog::{AccessMethod, Descriptor, Domain, TypeDefinition, TypeDescriptor};
+use sql_types::oid::derived;
+use sql_types::registry::{RangeRow, Registry};
+use sql_types::types::{Datum, EnumValue};
+use sql_types::{Oid, Result};
+
 use super::{CatalogCx, expression, privilege};
-use crate::bind::Names;
-use crate::catalog::builtin::definition::INFORMATION_SCHEMA;
-use crate::catalog::builtin::value::{flag, letter, name, oid};
-use crate::catalog::builtin::{self, Row};
-use crate::catalog::{AccessMethod, Descriptor, Domain, TypeDefinition, TypeDescriptor};
-use crate::oid::derived;
-use crate::registry::{RangeRow, Registry};
-use crate::types::{Datum, EnumValue};
-use crate::{Oid, Result};
 
 /// Columns of `pg_type` that a domain does not share with its base type, by position.
 const KIND: usize = 6;
@@ -110,7 +111,7 @@ impl Type {
 pub(super) fn rows(cx: &CatalogCx<'_>, only: Oid) -> Result<Vec<Row>> {
     Ok(super::changed_builtins::with_privileges(
         cx,
-        crate::catalog::BuiltinClass::Type,
+        sql_catalog::catalog::BuiltinClass::Type,
         as_created(cx, only)?,
     ))
 }
@@ -147,7 +148,7 @@ fn one(names: &Names<'_>, ty: Oid) -> Option<Row> {
     }
     let array = catalog.user_array_of(ty)?;
     if let Some(relation) = catalog.relation_of(ty) {
-        let object = crate::privilege::Object::of(relation)?;
+        let object = sql_catalog::privilege::Object::of(relation)?;
         let acl = catalog.composite(relation.oid()).and_then(|composite| composite.acl.as_ref());
         return Some(
             Type {
@@ -184,7 +185,7 @@ fn array(names: &Names<'_>, ty: Oid, element: Oid) -> Option<Row> {
     let (schema, name) = names.user_type(element)?;
     let owner = match names.catalog.type_by_oid(element) {
         Some(element) => element.owner,
-        None => crate::privilege::Object::of(names.catalog.relation_of(element)?)?.owner,
+        None => sql_catalog::privilege::Object::of(names.catalog.relation_of(element)?)?.owner,
     };
     let (_, _, align, _) = super::attribute::layout(names, element);
     let kind = Kind::Array(if align == 'd' { 'd' } else { 'i' });

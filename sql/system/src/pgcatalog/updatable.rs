@@ -1,10 +1,11 @@
 //! Which changes a relation accepts, as `pg_relation_is_updatable` and `information_schema` report it.
 
+use sql_bind::bind::{Layer, Names};
+use sql_catalog::catalog::{Descriptor, virtual_table_by_oid};
+use sql_syntax::words::TriggerEvent;
+use sql_types::Oid;
+
 use super::views::bound_view;
-use crate::Oid;
-use crate::bind::{Layer, Names};
-use crate::catalog::{Descriptor, virtual_table_by_oid};
-use crate::words::TriggerEvent;
 
 /// Events: 1 shifted by PostgreSQL's number of the command.
 const UPDATE: i32 = 1 << 2;

@@ -2,12 +2,12 @@
 
 use super::CatalogCx;
 use super::expression::{self, StoredExprKind, Style};
-use crate::Oid;
-use crate::catalog::builtin::Row;
-use crate::catalog::{Descriptor, TableDescriptor, VirtualColumn, VirtualTable};
-use crate::types::Datum;
-use crate::{Result, SqlError, SqlState};
+use sql_catalog::catalog::builtin::Row;
+use sql_catalog::catalog::{Descriptor, TableDescriptor, VirtualColumn, VirtualTable};
+use sql_types::Oid;
 use sql_types::error::Notice;
+use sql_types::types::Datum;
+use sql_types::{Result, SqlError, SqlState};
 
 enum Derivation {
     Constant(Datum),

@@ -1,17 +1,18 @@
 //! `pg_tables`, `pg_views`, `pg_indexes`, and the definitions that they show.
 
+use sql_bind::bind::{self, BindContext, Names, ParamTypes};
+use sql_catalog::catalog::builtin::value::{flag, name, optional};
+use sql_catalog::catalog::builtin::{self, Row};
+use sql_catalog::catalog::{Descriptor, StoredQuery, ViewDescriptor, virtual_table_by_oid};
+use sql_catalog::ir::Query;
+use sql_types::quote::quote_identifier;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result};
+
 use super::constraint::tables as all_tables;
 use super::expression::Style;
 use super::{CatalogCx, deparse, relation};
-use crate::bind::{self, BindContext, Names, ParamTypes};
-use crate::catalog::builtin::value::{flag, name, optional};
-use crate::catalog::builtin::{self, Row};
-use crate::catalog::{Descriptor, StoredQuery, ViewDescriptor, virtual_table_by_oid};
-use crate::ir::Query;
 use crate::pgcatalog::query;
-use crate::quote::quote_identifier;
-use crate::types::Datum;
-use crate::{Oid, Result};
 
 pub(super) fn tables(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let names = cx.names();
@@ -63,7 +64,7 @@ pub(super) fn views(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
 /// `pg_matviews`.
 pub(super) fn materialized(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let names = cx.names();
-    let row = |t: &crate::catalog::TableDescriptor| {
+    let row = |t: &sql_catalog::catalog::TableDescriptor| {
         let view = t.as_view()?;
         Some(vec![
             optional(names.schema(t.schema)),

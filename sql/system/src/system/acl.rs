@@ -1,15 +1,16 @@
 //! Functions that construct `aclitem` values and search ACLs.
 
+use sql_catalog::catalog::AclItem;
+use sql_catalog::privilege::acl::default_list;
+use sql_catalog::privilege::item::{item_text, read_item};
+use sql_functions::args::{self, array, invalid, text};
+use sql_functions::set::Rows;
+use sql_syntax::words::{ObjectKind, Privileges};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::{SystemContext, Table};
-use crate::catalog::AclItem;
-use crate::functions::args::{self, array, invalid, text};
-use crate::functions::set::Rows;
 use crate::pgcatalog::privilege::acl;
-use crate::privilege::acl::default_list;
-use crate::privilege::item::{item_text, read_item};
-use crate::types::Datum;
-use crate::words::{ObjectKind, Privileges};
-use crate::{Oid, Result, SqlError, SqlState};
 
 pub(super) const TABLE: Table = &[
     ("aclcontains", contains),

@@ -1,12 +1,13 @@
 //! Functions that cancel or terminate other sessions, or describe this session's client.
 
+use sql_catalog::privilege::member::{SIGNAL_BACKEND, has_privileges_of, is_superuser};
+use sql_functions::args::int4;
+use sql_state::info::effects::Effect;
+use sql_state::shared::Signal;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::{SystemContext, Table};
-use crate::functions::args::int4;
-use crate::info::effects::Effect;
-use crate::privilege::member::{SIGNAL_BACKEND, has_privileges_of, is_superuser};
-use crate::shared::Signal;
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState};
 
 pub(super) const TABLE: Table = &[
     ("pg_backend_node", backend_node),

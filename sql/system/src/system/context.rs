@@ -1,13 +1,13 @@
 //! The context of a system function, and accessors for its arguments.
 
-use crate::bind::Names;
-use crate::catalog::CatalogSnapshot;
-use crate::functions::KernelContext;
-use crate::functions::set::Rows;
-use crate::info::SessionInfo;
 use crate::pgcatalog::{CatalogCx, SequenceStates};
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError};
+use sql_bind::bind::Names;
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_functions::KernelContext;
+use sql_functions::set::Rows;
+use sql_state::info::SessionInfo;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError};
 use std::ops::Deref;
 use std::sync::LazyLock;
 

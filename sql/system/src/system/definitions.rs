@@ -1,10 +1,16 @@
 //! Definitions of objects as SQL text.
 
+use sql_bind::bind::Names;
+use sql_catalog::catalog::builtin::value::optional;
+use sql_catalog::catalog::{Descriptor, builtin, virtual_table_by_oid};
+use sql_catalog::privilege::is_subject;
+use sql_types::quote::quote_identifier;
+use sql_types::registry::{ProcRow, Registry};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::objects::part_of;
 use super::{SystemContext, Table, int4, is_true, oid, text};
-use crate::bind::Names;
-use crate::catalog::builtin::value::optional;
-use crate::catalog::{Descriptor, builtin, virtual_table_by_oid};
 use crate::pgcatalog::comment::PG_TRIGGER;
 use crate::pgcatalog::depend::PG_REWRITE;
 use crate::pgcatalog::expression::{self, Style};
@@ -12,11 +18,6 @@ use crate::pgcatalog::views::builtin_columns;
 use crate::pgcatalog::{
     builtin_index_definition, deparse, partition, parts, policy, routine, trigger, view_definition,
 };
-use crate::privilege::is_subject;
-use crate::quote::quote_identifier;
-use crate::registry::{ProcRow, Registry};
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState};
 
 pub(super) const TABLE: Table = &[
     ("pg_get_constraintdef", constraint),

@@ -1,19 +1,20 @@
 //! `pg_event_trigger_ddl_commands` and `pg_event_trigger_dropped_objects`.
 
+use sql_bind::bind::Names;
+use sql_catalog::catalog::builtin::value::{optional, texts};
+use sql_catalog::catalog::{CatalogSnapshot, Descriptor};
+use sql_functions::set::{Rows, rows};
+use sql_state::info::SessionInfo;
+use sql_state::info::event::{DdlCommand, DroppedObject, ObjectAddress};
+use sql_types::oid::derived;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::identify::{Identified, identify, qualified_type};
 use super::objects::part_of;
 use super::{SetTable, SystemContext};
-use crate::bind::Names;
-use crate::catalog::builtin::value::{optional, texts};
-use crate::catalog::{CatalogSnapshot, Descriptor};
-use crate::functions::set::{Rows, rows};
-use crate::info::SessionInfo;
-use crate::info::event::{DdlCommand, DroppedObject, ObjectAddress};
-use crate::oid::derived;
 use crate::pgcatalog::comment::{PG_TRIGGER, PG_TYPE};
 use crate::pgcatalog::depend::{PG_ATTRDEF, PG_POLICY};
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState};
 
 pub(super) const SETS: SetTable =
     &[("pg_event_trigger_ddl_commands", ddl_commands), ("pg_event_trigger_dropped_objects", dropped_objects)];

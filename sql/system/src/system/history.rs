@@ -7,13 +7,13 @@ mod rows;
 pub use crate::pgcatalog::history_pages::records;
 
 use super::{SetTable, SystemContext, Table, int4, wrong};
-use crate::functions::set::Rows;
 use crate::pgcatalog::history_pages::tell_all;
-use crate::privilege::disclosure::Source;
-use crate::types::{Datum, Interval};
-use crate::{Result, SqlError, SqlState};
 use cluster::proto::history::{CaptureRequest, Read, Topic, request};
 use rows::Reader;
+use sql_catalog::privilege::disclosure::Source;
+use sql_functions::set::Rows;
+use sql_types::types::{Datum, Interval};
+use sql_types::{Result, SqlError, SqlState};
 
 pub(super) const TABLE: Table = &[("pg_capture", capture)];
 

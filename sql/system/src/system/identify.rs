@@ -1,11 +1,16 @@
 //! `pg_identify_object`: an object's kind, schema, name and identity, whatever the search path is.
 
+use sql_bind::bind::Names;
+use sql_catalog::catalog::TextSearchKind;
+use sql_catalog::catalog::builtin::value::optional;
+use sql_types::oid::derived;
+use sql_types::quote::quote_identifier;
+use sql_types::registry::{ProcKind, Registry};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError};
+
 use super::objects::{describe, part_of, statistics_name};
 use super::{SystemContext, int4, oid};
-use crate::bind::Names;
-use crate::catalog::TextSearchKind;
-use crate::catalog::builtin::value::optional;
-use crate::oid::derived;
 use crate::pgcatalog::cast::PG_CAST;
 use crate::pgcatalog::collation::PG_COLLATION;
 use crate::pgcatalog::comment::{PG_AUTHID, PG_CONSTRAINT, PG_DATABASE, PG_NAMESPACE, PG_PROC, PG_TYPE};
@@ -21,10 +26,6 @@ use crate::pgcatalog::publication::{
 use crate::pgcatalog::relation::PG_CLASS;
 use crate::pgcatalog::text_search::{PG_TS_CONFIG, PG_TS_DICT};
 use crate::pgcatalog::types;
-use crate::quote::quote_identifier;
-use crate::registry::{ProcKind, Registry};
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError};
 
 pub(super) struct Identified {
     pub(super) kind: String,
@@ -133,7 +134,7 @@ fn whole(names: &Names<'_>, class: Oid, object: Oid, column: i32) -> Option<Iden
             let it = names.catalog.foreign(object)?;
             new(it.word(), None, Some(&it.name), &quote_identifier(&it.name))
         }
-        crate::catalog::PG_SUBSCRIPTION => {
+        sql_catalog::catalog::PG_SUBSCRIPTION => {
             let name = names.catalog.subscription(object)?.name.as_str();
             new("subscription", None, Some(name), &quote_identifier(name))
         }

@@ -1,10 +1,11 @@
 //! Functions over the name of a type: whether a text is valid input for it, its modifier and its base type.
 
+use sql_catalog::catalog::builtin::value::optional;
+use sql_types::registry::Registry;
+use sql_types::types::{Datum, TypeLookup, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::{SystemContext, Table, oid, text};
-use crate::catalog::builtin::value::optional;
-use crate::registry::Registry;
-use crate::types::{Datum, TypeLookup, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
 
 pub(super) const TABLE: Table = &[
     ("pg_basetype", base_type),

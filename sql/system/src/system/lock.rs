@@ -1,12 +1,12 @@
 //! Functions for advisory locks and blocking sessions.
 
 use super::{SystemContext, Table};
-use crate::functions::args::{int4, int8};
-use crate::info::effects::Effect;
-use crate::info::locks::Advisory;
-use crate::txn_error::mode_name;
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::txn_error::mode_name;
+use sql_functions::args::{int4, int8};
+use sql_state::info::effects::Effect;
+use sql_state::info::locks::Advisory;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use txn::LockObject;
 use txn::LockScope::{self, Session, Transaction};
 use txn::TableMode::{self, Exclusive, Share};

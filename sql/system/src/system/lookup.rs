@@ -5,9 +5,9 @@ use super::{
     objects, partition, privileges, properties, saga, server, session, sets, size, standard, stats,
     transaction, visibility,
 };
-use crate::Oid;
-use crate::functions::by_oid;
 use rustc_hash::FxHashMap;
+use sql_functions::by_oid;
+use sql_types::Oid;
 use std::sync::LazyLock;
 
 const FUNCTION_GROUPS: &[Table] = &[
@@ -56,8 +56,7 @@ pub fn set_returning(function: Oid) -> Option<SystemSetFn> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::functions;
-    use crate::registry::Registry;
+    use sql_types::registry::Registry;
 
     #[test]
     fn every_line_names_a_function_once() {
@@ -67,7 +66,7 @@ mod tests {
         {
             let (oid, ()) = by_oid([(name, ())].into_iter()).next().expect(name);
             assert!(
-                functions::scalar(oid).is_none() && functions::set_returning(oid).is_none(),
+                sql_functions::scalar(oid).is_none() && sql_functions::set_returning(oid).is_none(),
                 "{name} is a kernel"
             );
             assert!(seen.insert(name), "{name} appears twice");

@@ -1,11 +1,13 @@
 //! Objects by catalog and OID as messages name them, and what can be done with relations.
 
+use sql_bind::bind::Names;
+use sql_catalog::catalog::builtin::{self, Row};
+use sql_catalog::catalog::{CatalogSnapshot, Descriptor, TextSearchKind, sequence_of, virtual_table_by_oid};
+use sql_types::Oid;
+use sql_types::oid::derived;
+use sql_types::types::{Datum, TypeLookup};
+
 use super::{Table, int4, oid, wrong};
-use crate::Oid;
-use crate::bind::Names;
-use crate::catalog::builtin::{self, Row};
-use crate::catalog::{CatalogSnapshot, Descriptor, TextSearchKind, sequence_of, virtual_table_by_oid};
-use crate::oid::derived;
 use crate::pgcatalog::cast::PG_CAST;
 use crate::pgcatalog::collation::PG_COLLATION;
 use crate::pgcatalog::comment::{
@@ -24,7 +26,6 @@ use crate::pgcatalog::relation::PG_CLASS;
 use crate::pgcatalog::text_search::{PG_TS_CONFIG, PG_TS_DICT};
 use crate::pgcatalog::updatable::{self, Triggers};
 use crate::pgcatalog::{key_triggers, parts};
-use crate::types::{Datum, TypeLookup};
 
 pub(super) const TABLE: Table = &[
     ("pg_describe_object", |cx, args| {
@@ -164,7 +165,7 @@ pub(super) fn describe(names: &Names<'_>, class: Oid, object: Oid, part: i32) ->
             catalog.foreign(object).and_then(|it| named(it.word(), &it.name))
         }
         PG_EVENT_TRIGGER => named("event trigger", catalog.get(object)?.name()),
-        crate::catalog::PG_SUBSCRIPTION => named("subscription", &catalog.subscription(object)?.name),
+        sql_catalog::catalog::PG_SUBSCRIPTION => named("subscription", &catalog.subscription(object)?.name),
         PG_STATISTIC_EXT => match statistics_name(catalog, object)? {
             (schema, name) if names.path().contains(&schema) => named("statistics object", name),
             (schema, name) => named("statistics object", &format!("{}.{name}", names.schema(schema)?)),

@@ -1,10 +1,11 @@
 //! Tests values against partition bounds.
 
+use sql_catalog::catalog::PartitionStrategy;
+use sql_functions::partition_hash;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::{SystemContext, Table, int4, oid};
-use crate::catalog::PartitionStrategy;
-use crate::functions::partition_hash;
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState};
 
 pub(super) const TABLE: Table = &[("satisfies_hash_partition", satisfies_hash)];
 

@@ -1,19 +1,20 @@
 //! `has_…_privilege`, `pg_get_acl` and `pg_has_role`. Every form of one function has the same kernel: the role is
 //! there or not, role and object are a name or an OID.
 
+use sql_bind::bind::system_column_name;
+use sql_catalog::catalog::{BuiltinClass, BuiltinDescriptor, Column, Descriptor, virtual_table_by_oid};
+use sql_catalog::privilege::member::{has_privileges_of, is_admin, is_member, is_superuser};
+use sql_catalog::privilege::{Object, builtin_acl};
+use sql_syntax::words::ObjectKind;
+use sql_types::registry::Registry;
+use sql_types::types::{Datum, TypeLookup};
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::definitions::find_relation;
 use super::{SystemContext, Table, int4, oid, text, wrong};
-use crate::bind::system_column_name;
-use crate::catalog::{BuiltinClass, BuiltinDescriptor, Column, Descriptor, virtual_table_by_oid};
 use crate::pgcatalog::comment::{PG_DATABASE, PG_LANGUAGE, PG_NAMESPACE, PG_PROC, PG_TABLESPACE, PG_TYPE};
 use crate::pgcatalog::privilege::{self, Wanted, allowed, parse};
 use crate::pgcatalog::relation::PG_CLASS;
-use crate::privilege::member::{has_privileges_of, is_admin, is_member, is_superuser};
-use crate::privilege::{Object, builtin_acl};
-use crate::registry::Registry;
-use crate::types::{Datum, TypeLookup};
-use crate::words::ObjectKind;
-use crate::{Oid, Result, SqlError, SqlState};
 
 pub(super) const TABLE: Table = &[
     ("has_any_column_privilege_id", any_column),
@@ -408,7 +409,7 @@ fn has_role(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     for kind in kinds.split(',') {
         held |= match kind.trim().to_uppercase().as_str() {
             "MEMBER" => is_member(cx.catalog, member, of),
-            "SET" => crate::privilege::member::can_set_role(cx.catalog, member, of),
+            "SET" => sql_catalog::privilege::member::can_set_role(cx.catalog, member, of),
             "USAGE" => has_privileges_of(cx.catalog, member, of),
             "MEMBER WITH GRANT OPTION"
             | "MEMBER WITH ADMIN OPTION"

@@ -1,9 +1,10 @@
 //! What an index, its columns and access methods can do, by the names of PostgreSQL's properties.
 
+use sql_catalog::catalog::{AccessMethod, CatalogSnapshot, IndexDescriptor};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError};
+
 use super::{Table, int4, oid, text};
-use crate::catalog::{AccessMethod, CatalogSnapshot, IndexDescriptor};
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError};
 
 pub(super) const TABLE: Table = &[
     ("pg_indexam_has_property", |_, args| {

@@ -1,12 +1,13 @@
 //! The server: version, encodings, roles' names; and comments on objects.
 
+use sql_catalog::catalog::{virtual_table, virtual_table_by_oid};
+use sql_functions::args::array;
+use sql_types::types::money::lsn;
+use sql_types::types::{Datum, Encoding};
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::{SystemContext, SystemFn, Table, int4, null, oid, text};
-use crate::catalog::{virtual_table, virtual_table_by_oid};
-use crate::functions::args::array;
 use crate::pgcatalog::comment;
-use crate::types::money::lsn;
-use crate::types::{Datum, Encoding};
-use crate::{Oid, Result, SqlError, SqlState};
 
 pub(super) const TABLE: Table = &[
     ("PG_char_to_encoding", char_to_encoding),

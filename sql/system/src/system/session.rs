@@ -1,23 +1,23 @@
 //! Session and catalog information that needs no more than the statement's snapshot.
 
 use super::{SystemContext, SystemFn, Table};
-use crate::catalog::builtin::value::texts;
-use crate::catalog::sequence_of;
-use crate::functions::args::{self, text};
-use crate::functions::datetime::add_interval;
-use crate::info::effects::{Effect, SettingChange};
-use crate::info::role::check_identity;
-use crate::privilege::disclosure::require_examine;
-use crate::privilege::need::require_sequence;
-use crate::registry::{Registry, table};
-use crate::settings::{SettingSource, Settings};
-use crate::shared::activity::Activity;
-use crate::shared::{SequenceState, check_bounds, check_notification};
-use crate::syntax::lexer::MAX_IDENTIFIER;
-use crate::types::datetime::calendar::UNIX_EPOCH_MICROS;
-use crate::types::{Datum, TypeRef, format_type, format_type_be};
-use crate::words::Privileges;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::catalog::builtin::value::texts;
+use sql_catalog::catalog::sequence_of;
+use sql_catalog::privilege::disclosure::require_examine;
+use sql_catalog::privilege::need::require_sequence;
+use sql_catalog::settings::{SettingSource, Settings};
+use sql_functions::args::{self, text};
+use sql_functions::datetime::add_interval;
+use sql_state::info::effects::{Effect, SettingChange};
+use sql_state::info::role::check_identity;
+use sql_state::shared::activity::Activity;
+use sql_state::shared::{SequenceState, check_bounds, check_notification};
+use sql_syntax::lexer::MAX_IDENTIFIER;
+use sql_syntax::words::Privileges;
+use sql_types::registry::{Registry, table};
+use sql_types::types::datetime::calendar::UNIX_EPOCH_MICROS;
+use sql_types::types::{Datum, TypeRef, format_type, format_type_be};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::net::SocketAddr;
 
 fn format_type_kernel(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
@@ -192,7 +192,7 @@ fn currval(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
 }
 
 fn setting_flags(_: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
-    let Some(setting) = crate::settings::find(&text(&args[0])?.to_lowercase()) else {
+    let Some(setting) = sql_catalog::settings::find(&text(&args[0])?.to_lowercase()) else {
         return Ok(Datum::Null);
     };
     let of_setting = |row: &table::Row| row.get(0).as_deref() == Some(setting.definition().name);

@@ -1,17 +1,18 @@
 //! System functions that give rows.
 
+use sql_bind::bind::names::split;
+use sql_catalog::catalog::builtin::Row;
+use sql_catalog::catalog::{TextSearchKind, virtual_table};
+use sql_catalog::privilege::Object;
+use sql_functions::set::Rows;
+use sql_syntax::keywords::{self, KeywordClass};
+use sql_syntax::words::Privileges;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::{SetTable, SystemContext, acl, oid};
-use crate::bind::names::split;
-use crate::catalog::builtin::Row;
-use crate::catalog::{TextSearchKind, virtual_table};
-use crate::functions::set::Rows;
 use crate::pgcatalog::partition;
 use crate::pgcatalog::{publication, source, token_type};
-use crate::privilege::Object;
-use crate::syntax::keywords::{self, KeywordClass};
-use crate::types::Datum;
-use crate::words::Privileges;
-use crate::{Oid, Result, SqlError, SqlState};
 
 pub(crate) const SETS: SetTable = &[
     ("aclexplode", acl::explode),
@@ -81,7 +82,7 @@ fn sequence_data(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Rows> {
 /// Returns the rows of a view of available extensions without its third column, which says what the database has.
 fn without_installed(cx: &SystemContext<'_>, view: &str) -> Result<Rows> {
     Ok(Box::new(of_view(cx, view, usize::MAX)?.map(|row| {
-        let mut fields = crate::functions::args::record(&row?)?.fields.clone();
+        let mut fields = sql_functions::args::record(&row?)?.fields.clone();
         fields.remove(2);
         Ok(Datum::record(fields))
     })))

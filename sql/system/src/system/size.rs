@@ -1,17 +1,17 @@
 //! How much space objects take.
 
 use super::{SystemContext, SystemFn, Table, wrong};
-use crate::catalog::IndexDescriptor;
-use crate::catalog::keys::index_prefixes;
-use crate::catalog::store::encode;
-use crate::catalog::{TableDescriptor, no_tablespace, storage_of};
-use crate::functions::args::{self, text};
-use crate::privilege::Object;
-use crate::privilege::member::{READ_ALL_STATS, has_privileges_of};
-use crate::statistics::BLOCK_SIZE;
-use crate::types::{Datum, type_length};
-use crate::words::Privileges;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::catalog::IndexDescriptor;
+use sql_catalog::catalog::keys::index_prefixes;
+use sql_catalog::catalog::store::encode;
+use sql_catalog::catalog::{TableDescriptor, no_tablespace, storage_of};
+use sql_catalog::privilege::Object;
+use sql_catalog::privilege::member::{READ_ALL_STATS, has_privileges_of};
+use sql_catalog::statistics::BLOCK_SIZE;
+use sql_functions::args::{self, text};
+use sql_syntax::words::Privileges;
+use sql_types::types::{Datum, type_length};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use storage::engine::Span;
 use storage::key::{prefix_span, table_prefix};
 
@@ -41,7 +41,7 @@ enum Part {
 /// The engine's estimate of what a span of keys takes on disk.
 fn bytes(cx: &SystemContext<'_>, span: &Span) -> Result<u64> {
     match &cx.session.node {
-        Some(node) => node.db.approx_bytes(span).map_err(crate::txn_error),
+        Some(node) => node.db.approx_bytes(span).map_err(sql_catalog::txn_error),
         None => Ok(0),
     }
 }
@@ -171,7 +171,7 @@ fn column(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     const MAX_SHORT_LENGTH: usize = 126;
     let ty = cx.arg_type(0);
     let mut out = vec![];
-    crate::types::Io::new(&Default::default()).send(ty, &args[0], &mut out);
+    sql_types::types::Io::new(&Default::default()).send(ty, &args[0], &mut out);
     let length = type_length(ty);
     let bytes = match usize::try_from(length) {
         Ok(fixed) => fixed,

@@ -1,10 +1,10 @@
 //! The functions that the views of `information_schema` are made with, and that clients call themselves.
 
 use super::{SystemContext, SystemFn, int4, oid, wrong};
-use crate::Result;
-use crate::catalog::{builtin, virtual_table};
 use crate::pgcatalog::information_schema::columns::{datetime, interval_fields, lengths, numeric};
-use crate::types::{Datum, TypeRef};
+use sql_catalog::catalog::{builtin, virtual_table};
+use sql_types::Result;
+use sql_types::types::{Datum, TypeRef};
 use sql_types::version::PostgresVersion;
 
 pub(super) const BY_OID: &[(u32, SystemFn)] = &[
@@ -78,12 +78,12 @@ fn of_column(args: &[Datum], own: &str, of_domain: &str) -> Result<Datum> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Oid;
+    use sql_types::Oid;
 
     #[test]
     fn every_line_is_one_of_information_schema() {
         for (oid, _) in BY_OID {
-            let row = crate::registry::Registry::get().proc(Oid(*oid));
+            let row = sql_types::registry::Registry::get().proc(Oid(*oid));
             assert!(row.is_some_and(|row| row.name.starts_with("_pg_")), "{oid}");
         }
     }

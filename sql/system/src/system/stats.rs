@@ -1,13 +1,14 @@
 //! Statistics counters (`shared::stats`): the functions behind the extension `pg_stat_statements`, and the resets.
 
+use sql_catalog::catalog::Descriptor;
+use sql_catalog::privilege::disclosure::{REDACTED, Source};
+use sql_functions::set::Rows;
+use sql_state::shared::NodeView;
+use sql_state::shared::stats::{CountersPart, CountersReset, RelationKind, StatementCounters, Times};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::{SetTable, SystemContext, Table, is_true, oid, wrong};
-use crate::catalog::Descriptor;
-use crate::functions::set::Rows;
-use crate::privilege::disclosure::{REDACTED, Source};
-use crate::shared::NodeView;
-use crate::shared::stats::{CountersPart, CountersReset, RelationKind, StatementCounters, Times};
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState};
 
 pub(super) const TABLE: Table = &[
     // Every query reads the current counters, and nothing waits to be written to them.

@@ -1,12 +1,13 @@
 //! Functions about the current transaction, and about others by id.
 
+use sql_functions::args::invalid;
+use sql_functions::set::{self, Rows};
+use sql_state::shared::{XidSnapshot, XidStatus};
+use sql_types::types::transaction::SnapshotParts;
+use sql_types::types::{Datum, compare, tid};
+use sql_types::{Oid, Result, SqlError};
+
 use super::{SetTable, SystemContext, Table};
-use crate::functions::args::invalid;
-use crate::functions::set::{self, Rows};
-use crate::shared::{XidSnapshot, XidStatus};
-use crate::types::transaction::SnapshotParts;
-use crate::types::{Datum, compare, tid};
-use crate::{Oid, Result, SqlError};
 
 fn xid8(value: u64) -> Datum {
     Datum::Int8(value as i64)

@@ -1,12 +1,13 @@
 //! Whether the search path finds an object, and objects by name without an error.
 
+use sql_bind::bind::{Names, function_shown};
+use sql_catalog::catalog::{TextSearchKind, builtin};
+use sql_types::registry::{Registry, extension};
+use sql_types::types::{Datum, TypeLookup, TypeRef};
+use sql_types::{Oid, Result, SqlState};
+
 use super::{SystemContext, Table, oid, text};
-use crate::bind::{Names, function_shown};
-use crate::catalog::{TextSearchKind, builtin};
 use crate::pgcatalog::policy;
-use crate::registry::{Registry, extension};
-use crate::types::{Datum, TypeLookup, TypeRef};
-use crate::{Oid, Result, SqlState};
 
 pub(super) const TABLE: Table = &[
     ("pg_collation_is_visible", |cx, args| {
@@ -83,7 +84,7 @@ fn builtin_visible(cx: &SystemContext<'_>, args: &[Datum], catalog: &'static str
 /// The object of that name, or null.
 fn by_name(cx: &SystemContext<'_>, args: &[Datum], ty: Oid) -> Result<Datum> {
     let names: Names<'_> = cx.names();
-    let io = crate::types::Io { fmt: cx.fmt, lookup: &names as &dyn TypeLookup, now: None };
+    let io = sql_types::types::Io { fmt: cx.fmt, lookup: &names as &dyn TypeLookup, now: None };
     match io.input(TypeRef::of(ty), text(args, 0)?) {
         Ok(found) => Ok(found),
         Err(error) => match error.code() {

@@ -15,7 +15,7 @@ use crate::detach::yield_once;
 use crate::distributed::wire;
 use crate::large::spill_area::Kind;
 use crate::large::{Large, resolve, validate};
-use crate::{Error, Result, TxnDb, key};
+use crate::{Error, Result, TxnDb};
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Step {
@@ -35,7 +35,7 @@ impl Step {
             let attempt = Box::pin(self.at_leader(db, large, route.range, part));
             match db.unless_unavailable(&|ranges| ranges.get(&route.range).copied(), attempt).await? {
                 Err(Error::NotLeader) => db.await_leader_of(&span.lo).await?,
-                next => return Ok(key::rest(span, next?)),
+                next => return Ok(txn_keys::rest(span, next?)),
             }
         }
     }

@@ -17,7 +17,7 @@ pub(super) type Reader = fn(&Arc<TxnDb>, &Key, Ts) -> bool;
 
 pub(super) const READERS: [Reader; 4] = [
     |db, key, ts| !matches!(db.read_cached(key, ts, |_| ()), Lookup::Wait),
-    |db, key, ts| db.close_key(crate::key::hash(key), key, ts, None).now_or_never().is_some(),
+    |db, key, ts| db.close_key(txn_keys::hash(key), key, ts, None).now_or_never().is_some(),
     |db, key, ts| db.close_span(&span_of(key), ts, None).now_or_never().is_some(),
     |db, key, ts| try_close_here(db, &span_of(key), ts).is_some(),
 ];

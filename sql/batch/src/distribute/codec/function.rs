@@ -1,17 +1,17 @@
 //! Our scalar functions in the plan of a task. The worker compiles them again, under the same catalog entries and settings.
 
 use super::{Codec, ExprsOnly, missing, of_json};
-use crate::Oid;
 use crate::guarded::{Chain, Guarded};
 use crate::key::{key_function, key_type};
-use crate::resources::engine::Threads;
-use crate::resources::error::to_df;
 use crate::scalar::{row_function, source_of};
 use crate::vector;
 use cluster::proto::tasks::Function;
 use cluster::proto::tasks::function::{self, Kind};
 use datafusion::common::Result as DfResult;
 use datafusion::logical_expr::ScalarUDF;
+use sql_runtime::resources::engine::Threads;
+use sql_runtime::resources::error::to_df;
+use sql_types::Oid;
 
 const CHAINS: [Chain; 3] = [Chain::And, Chain::Or, Chain::Coalesce];
 

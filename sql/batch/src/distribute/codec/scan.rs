@@ -1,22 +1,22 @@
 //! A scan in the plan of a task: tables by their OIDs, and the keys that this task reads in place of an access path.
 
 use super::{Codec, Converter, missing};
-use crate::catalog::ColumnMap;
 use crate::decode::scanned_type;
-use crate::ir::FromIndex;
 use crate::leaf::{PlanColumn, ShownScan, schema_of};
-use crate::plan::{Indexes, TableRead, TableSize, reach};
-use crate::resources::error::to_df;
 use crate::scan::{ChildTable, PartitionTree, Piece, ScanExec, ScanPlan};
-use crate::table::{PathColumn, PathForm, TableCodec};
 use crate::wrap::Plan;
-use crate::{Oid, Result, SqlError};
 use bytes::Bytes;
 use cluster::proto::tasks::{Scan, scan};
 use datafusion::arrow::datatypes::Schema;
 use datafusion::common::Result as DfResult;
 use datafusion::execution::TaskContext;
 use datafusion::physical_plan::ExecutionPlan;
+use sql_catalog::catalog::ColumnMap;
+use sql_catalog::ir::FromIndex;
+use sql_plan::plan::{Indexes, TableRead, TableSize, reach};
+use sql_plan::table::{PathColumn, PathForm, TableCodec};
+use sql_runtime::resources::error::to_df;
+use sql_types::{Oid, Result, SqlError};
 use std::sync::Arc;
 use storage::engine::Span;
 

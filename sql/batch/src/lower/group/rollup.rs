@@ -1,13 +1,13 @@
 //! Grouping sets that are computed from the groups of all their keys. Each row is then hashed once, and not once for each set.
 
 use super::{Calls, Made};
-use crate::ir::{Aggregate, Expr, ExprKind};
 use crate::lower::{Lowerer, Rel};
-use crate::registry::Registry;
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result};
 use datafusion::functions_aggregate::sum::sum_udaf;
 use datafusion::logical_expr::AggregateUDF;
+use sql_catalog::ir::{Aggregate, Expr, ExprKind};
+use sql_types::registry::Registry;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result};
 use std::sync::Arc;
 
 pub(super) struct Merge {

@@ -2,19 +2,19 @@
 //! row and add whether it has a match.
 
 use crate::explain::SUBPLAN;
-use crate::ir::{BoolTest, CastKind, Expr, ExprKind, Rewrite, Subquery, SubqueryKind, rewrite};
 use crate::lower::from::reads_system_column;
 use crate::lower::{Lowered, Lowerer, Rel, column};
-use crate::plan::decorrelate::{Decorrelated, OUTPUTS, outputs_never_null, split_equality};
-use crate::plan::{conjuncts_of, has_subquery, never_fails};
-use crate::resources::error::from_df;
-use crate::types::{Datum, TypeRef};
 use crate::vector::{self, Failure};
-use crate::{Oid, Result};
 use datafusion::common::Result as DfResult;
 use datafusion::logical_expr::{
     BinaryExpr, Expr as DfExpr, JoinType, LogicalPlan, LogicalPlanBuilder, Operator,
 };
+use sql_catalog::ir::{BoolTest, CastKind, Expr, ExprKind, Rewrite, Subquery, SubqueryKind, rewrite};
+use sql_plan::plan::decorrelate::{Decorrelated, OUTPUTS, outputs_never_null, split_equality};
+use sql_plan::plan::{conjuncts_of, has_subquery, never_fails};
+use sql_runtime::resources::error::from_df;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result};
 
 /// The column that DataFusion's mark join adds.
 const MARK: &str = "mark";

@@ -1,15 +1,17 @@
 //! Domains in expressions. A bound value has the base type; where the domain matters, it is traced to the value's source.
 
 use super::{is_any_family, is_polymorphic};
-use crate::Oid;
 use crate::bind::collation::output_type;
 use crate::bind::scope::Clause;
 use crate::bind::{Binder, ParamTypes, json_operation, json_returning};
-use crate::catalog::{Bindings, CatalogSnapshot, Descriptor};
-use crate::ir::{CastKind, ColumnRef, CteBody, Expr, ExprKind, FromKind, Query, SubqueryKind, TableFunction};
-use crate::registry::Registry;
-use crate::types::TypeRef;
-use crate::types::sql_json::Operation;
+use sql_catalog::catalog::{Bindings, CatalogSnapshot, Descriptor};
+use sql_catalog::ir::{
+    CastKind, ColumnRef, CteBody, Expr, ExprKind, FromKind, Query, SubqueryKind, TableFunction,
+};
+use sql_types::Oid;
+use sql_types::registry::Registry;
+use sql_types::types::TypeRef;
+use sql_types::types::sql_json::Operation;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 

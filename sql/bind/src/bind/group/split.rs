@@ -4,14 +4,14 @@
 //! `SELECT (SELECT … g.m) FROM (SELECT max(t.a) AS m, … FROM t GROUP BY b) g WHERE h`.
 
 use super::{copy_keys_to_outputs, is_constant, variant};
-use crate::Result;
 use crate::bind::aggregate::aggregate_level;
 use crate::bind::collation::output_type;
 use crate::bind::select::output_columns;
 use crate::bind::walk::same;
-use crate::ir::{
+use sql_catalog::ir::{
     ColumnRef, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, Offset, Query, Target, rewrite,
 };
+use sql_types::Result;
 use std::cmp::Reverse;
 use std::mem::take;
 

@@ -2,18 +2,19 @@
 //!
 //! This follows binding, so names, whole rows and `FOR UPDATE` have treated the item as a function.
 
-use super::super::{BindContext, Binder, ParamTypes};
-use super::with_arguments;
-use crate::catalog::FunctionDescriptor;
-use crate::ir::{
+use sql_catalog::catalog::FunctionDescriptor;
+use sql_catalog::ir::{
     Bound, CteBody, Distinct, Expr, ExprKind, FromKind, Properties, Query, Rewrite, Subquery, SubqueryId,
     SubqueryKind, TableFunction, rewrite,
 };
-use crate::privilege::need;
-use crate::syntax::Statement;
-use crate::types::TypeRef;
-use crate::words::FunctionLanguage;
-use crate::{Oid, Result};
+use sql_catalog::privilege::need;
+use sql_syntax::Statement;
+use sql_syntax::words::FunctionLanguage;
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result};
+
+use super::super::{BindContext, Binder, ParamTypes};
+use super::with_arguments;
 
 /// Inlines the calls in the query of `statement`, and in all queries inside it.
 pub fn inline_set_functions(cx: &BindContext<'_>, statement: &Statement, query: &mut Query) -> Result<()> {

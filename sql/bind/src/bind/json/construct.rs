@@ -6,12 +6,12 @@ use crate::bind::aggregate::{AggregateShape, Callee};
 use crate::bind::from::numbered;
 use crate::bind::resolve::Candidate;
 use crate::bind::select::output_columns;
-use crate::ir::{Expr, ExprKind, FromEntry, FromKind, Offset, Subquery, SubqueryId, SubqueryKind};
-use crate::registry::{CastContext, Registry, Volatility};
-use crate::syntax::json::{Format, Options, Returning, Value};
-use crate::types::sql_json::{self, ItemType, Keys, Nulls, Operation};
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::ir::{Expr, ExprKind, FromEntry, FromKind, Offset, Subquery, SubqueryId, SubqueryKind};
+use sql_syntax::json::{Format, Options, Returning, Value};
+use sql_types::registry::{CastContext, Registry, Volatility};
+use sql_types::types::sql_json::{self, ItemType, Keys, Nulls, Operation};
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, Function, JsonKeyUniqueness, JsonPredicateType, OrderByExpr};
 
 /// Whether the JSON of all values depends neither on settings nor on the catalog.

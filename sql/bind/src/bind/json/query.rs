@@ -4,14 +4,14 @@ use super::{call, error, function_for, is_json};
 use crate::bind::collation::Derived;
 use crate::bind::walk::find;
 use crate::bind::{Binder, may_change, special};
-use crate::ir::{Expr, ExprKind, Offset};
-use crate::registry::CastContext;
-use crate::syntax::json::{self as written, Passing, Value};
-use crate::syntax::lexer::offset_of;
-use crate::types::jsonpath::Path;
-use crate::types::sql_json::{Behavior, Extraction, Operation, QueryFunction, Quotes, Wrapper};
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::ir::{Expr, ExprKind, Offset};
+use sql_syntax::json::{self as written, Passing, Value};
+use sql_syntax::lexer::offset_of;
+use sql_types::registry::CastContext;
+use sql_types::types::jsonpath::Path;
+use sql_types::types::sql_json::{Behavior, Extraction, Operation, QueryFunction, Quotes, Wrapper};
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, BinaryOperator, Spanned, UnaryOperator};
 
 /// Whether a value of PASSING is an item as it is. Others go through `to_jsonb`, which is not immutable.

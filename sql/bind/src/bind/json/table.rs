@@ -4,15 +4,15 @@ use super::{arguments, error, is_json, near};
 use crate::bind::Binder;
 use crate::bind::from::numbered;
 use crate::bind::scope::Clause;
-use crate::ir::{Expr, ExprKind, FromEntry, FromItem, FromKind, Offset, TableFunction};
-use crate::syntax::json::{self as written, Form};
-use crate::syntax::lexer::offset_of;
-use crate::types::jsonpath::Path;
-use crate::types::sql_json::{Behavior, Operation, QueryFunction, TableColumn, TablePath};
-use crate::types::{TypeRef, json};
-use crate::{Oid, Result, SqlError, SqlState};
 use rustc_hash::FxHashSet;
+use sql_catalog::ir::{Expr, ExprKind, FromEntry, FromItem, FromKind, Offset, TableFunction};
+use sql_syntax::json::{self as written, Form};
+use sql_syntax::lexer::offset_of;
 use sql_types::stack::too_deep;
+use sql_types::types::jsonpath::Path;
+use sql_types::types::sql_json::{Behavior, Operation, QueryFunction, TableColumn, TablePath};
+use sql_types::types::{TypeRef, json};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, Spanned, TableAlias};
 
 /// Levels of NESTED PATH. An operation has two levels for each, and `serde_json` reads 128.

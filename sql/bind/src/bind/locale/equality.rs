@@ -10,11 +10,11 @@ use crate::bind::collation::Derived;
 use crate::bind::group::split::{over_subquery, split};
 use crate::bind::walk::same;
 use crate::bind::{Binder, may_change};
-use crate::functions::regexp::takes_pattern;
-use crate::ir::{Aggregate, Distinct, Expr, ExprKind, FromKind, Query, SetOpKind};
-use crate::registry::{ProcRow, Registry};
-use crate::types::TypeRef;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::ir::{Aggregate, Distinct, Expr, ExprKind, FromKind, Query, SetOpKind};
+use sql_functions::regexp::takes_pattern;
+use sql_types::registry::{ProcRow, Registry};
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::mem::take;
 use std::slice::from_ref;
 

@@ -3,12 +3,13 @@
 //! The binder relabels each collatable argument with the collation of the call. Planning may replace what is below the
 //! label, but keeps its type; the compiler of expressions reads the collation there.
 
+use sql_catalog::ir::{CastKind, Expr, ExprKind};
+use sql_types::Oid;
+use sql_types::types::{Datum, TypeRef};
+
 use super::has_own_locale;
-use crate::Oid;
 use crate::bind::collation::{Derived, is_collatable};
 use crate::bind::{Binder, ParamTypes};
-use crate::ir::{CastKind, Expr, ExprKind};
-use crate::types::{Datum, TypeRef};
 
 impl ParamTypes {
     pub fn with_collations(self, collations: Vec<Oid>) -> ParamTypes {

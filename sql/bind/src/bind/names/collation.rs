@@ -1,9 +1,10 @@
 //! The names of collations.
 
+use sql_types::quote::quote_identifier;
+use sql_types::{Oid, Result};
+
 use super::{Names, split};
 use crate::bind::no_collation;
-use crate::quote::quote_identifier;
-use crate::{Oid, Result};
 
 impl Names<'_> {
     /// Whether its name alone finds a collation; `None`: there is no such collation.

@@ -1,9 +1,10 @@
 //! The names of user-defined functions.
 
+use sql_catalog::catalog::FunctionDescriptor;
+use sql_types::quote::quote_identifier;
+use sql_types::registry::Registry;
+
 use super::Names;
-use crate::catalog::FunctionDescriptor;
-use crate::quote::quote_identifier;
-use crate::registry::Registry;
 
 /// The function's name, qualified unless the search path finds it.
 pub fn shown(names: &Names<'_>, function: &FunctionDescriptor) -> String {

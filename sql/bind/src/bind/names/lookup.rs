@@ -1,10 +1,11 @@
 //! Input of the `reg…` types: types in SQL's own grammar, functions and schemas under quoted and qualified names.
 
+use sql_types::registry::{ProcRow, Registry};
+use sql_types::types::{TypeRef, builtin_type_named};
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::{Names, split};
 use crate::bind::{self, BindContext, ParamTypes};
-use crate::registry::{ProcRow, Registry};
-use crate::types::{TypeRef, builtin_type_named};
-use crate::{Oid, Result, SqlError, SqlState, syntax};
 
 impl Names<'_> {
     /// The type that a text means: `numeric(3,2)`, `"S"."Mood"[]`, `timestamp with time zone`.
@@ -22,7 +23,7 @@ impl Names<'_> {
         if text.trim().is_empty() {
             return Err(SqlError::new(SqlState::SYNTAX_ERROR, invalid()));
         }
-        let tree = syntax::data_type(text).map_err(|error| error.unplaced().within(invalid()))?;
+        let tree = sql_syntax::data_type(text).map_err(|error| error.unplaced().within(invalid()))?;
         let mut params = ParamTypes::default();
         let mut cx = BindContext {
             catalog: self.catalog,

@@ -1,10 +1,11 @@
 //! The names of built-in and user-defined operators.
 
+use sql_catalog::catalog::{OperatorDescriptor, OperatorFamilyDescriptor};
+use sql_types::Oid;
+use sql_types::quote::quote_identifier;
+use sql_types::registry::Registry;
+
 use super::Names;
-use crate::Oid;
-use crate::catalog::{OperatorDescriptor, OperatorFamilyDescriptor};
-use crate::quote::quote_identifier;
-use crate::registry::Registry;
 
 impl Names<'_> {
     /// The operators of a name with their left and right operands: what an earlier schema has hides the same in a later one.

@@ -1,10 +1,11 @@
 //! The `reg…` types of operators, collations and text search.
 
+use sql_catalog::catalog::TextSearchKind;
+use sql_types::quote::quote_identifier;
+use sql_types::registry::{OperatorRow, Registry};
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::{Names, function, split};
-use crate::catalog::TextSearchKind;
-use crate::quote::quote_identifier;
-use crate::registry::{OperatorRow, Registry};
-use crate::{Oid, Result, SqlError, SqlState};
 
 fn text_search_kind(ty: Oid) -> Option<TextSearchKind> {
     match ty {

@@ -1,10 +1,11 @@
 //! Names of sagas in the arguments of functions.
 
+use sql_catalog::catalog::sagas::no_saga;
+use sql_catalog::catalog::{SagaDescriptor, schema_name};
+use sql_types::Result;
+use sql_types::quote::quote_identifier;
+
 use super::{Names, split};
-use crate::Result;
-use crate::catalog::sagas::no_saga;
-use crate::catalog::{SagaDescriptor, schema_name};
-use crate::quote::quote_identifier;
 
 impl<'a> Names<'a> {
     /// The saga that a text means: `schema.name` in SQL's spelling, or else exactly its name, without quotes or folding.

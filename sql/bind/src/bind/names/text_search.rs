@@ -1,9 +1,10 @@
 //! The names of text search configurations, dictionaries, parsers and templates.
 
+use sql_catalog::catalog::TextSearchKind;
+use sql_types::quote::quote_identifier;
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::Names;
-use crate::catalog::TextSearchKind;
-use crate::quote::quote_identifier;
-use crate::{Oid, Result, SqlError, SqlState};
 
 impl Names<'_> {
     fn visible_text_search(&self, kind: TextSearchKind, name: &str) -> Option<Oid> {

@@ -1,12 +1,13 @@
 //! The choice of a function or a procedure for a call with `name => value` arguments.
 
+use sql_types::Oid;
+use sql_types::registry::{CastContext, ProcRow, Registry};
+use sql_types::types::TypeRef;
+
 use super::routine::{Ranked, Routine, unhidden};
 use super::{Candidate, Found};
-use crate::Oid;
 use crate::bind::Binder;
 use crate::bind::call::Arguments;
-use crate::registry::{CastContext, ProcRow, Registry};
-use crate::types::TypeRef;
 
 impl<'a> Binder<'a> {
     /// Resolves a function in some schemas; with `None`, in those of an unqualified name.

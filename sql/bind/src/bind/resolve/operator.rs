@@ -1,15 +1,16 @@
 //! User-defined operators. They compete with the built-in ones of their name, and the winner becomes a call of its function.
 
+use sql_catalog::catalog::{OPERATOR_KEY, OperatorDescriptor};
+use sql_catalog::ir::{CastKind, Expr, ExprKind, Offset};
+use sql_types::registry::Registry;
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::Candidate;
 use super::routine::Ranked;
 use crate::bind::Binder;
 use crate::bind::coerce::place;
 use crate::bind::stored::Naming;
-use crate::catalog::{OPERATOR_KEY, OperatorDescriptor};
-use crate::ir::{CastKind, Expr, ExprKind, Offset};
-use crate::registry::Registry;
-use crate::types::TypeRef;
-use crate::{Oid, Result, SqlError, SqlState};
 
 impl<'a> Binder<'a> {
     /// The operators that a stored definition has bound a name to.

@@ -1,11 +1,12 @@
 //! The functions that a name can mean, in the order of their schemas, and the choice among them.
 
+use sql_catalog::catalog::FunctionDescriptor;
+use sql_types::Oid;
+use sql_types::registry::{ProcRow, Registry};
+
 use super::{Candidate, Found, fit_arguments};
-use crate::Oid;
 use crate::bind::Binder;
 use crate::bind::versions::newer_functions;
-use crate::catalog::FunctionDescriptor;
-use crate::registry::{ProcRow, Registry};
 
 /// A built-in, extension or user-defined function.
 #[derive(Clone, Copy)]

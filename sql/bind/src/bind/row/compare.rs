@@ -5,10 +5,10 @@ use crate::bind::Binder;
 use crate::bind::coerce::place;
 use crate::bind::membership::join;
 use crate::bind::stored::Naming;
-use crate::catalog::CatalogSnapshot;
-use crate::ir::{Expr, ExprKind, Offset, RowCompareOp};
-use crate::types::TypeRef;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::ir::{Expr, ExprKind, Offset, RowCompareOp};
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast;
 
 impl Binder<'_> {

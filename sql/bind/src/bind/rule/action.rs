@@ -3,18 +3,19 @@
 //! These rows become a subquery in the action's FROM. Each OLD and NEW is replaced by the statement's expression for it, over the
 //! outputs of that subquery. So a volatile expression runs once for each reference, as in PostgreSQL.
 
+use sql_catalog::catalog::StoredRelation;
+use sql_catalog::ir::{
+    ColumnRef, CteBody, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, InsertSource, Modify,
+    ModifyKind, Query, ReadAs, Target, rewrite,
+};
+use sql_types::{Result, SqlError, SqlState};
+
 use super::rows::{Rows, read_as, values_entry};
 use crate::bind::Binder;
 use crate::bind::security::{all_of, both};
 use crate::bind::updatable::TARGET;
 use crate::bind::view_update::change_exprs;
 use crate::bind::written::{Change, Written};
-use crate::catalog::StoredRelation;
-use crate::ir::{
-    ColumnRef, CteBody, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, InsertSource, Modify,
-    ModifyKind, Query, ReadAs, Target, rewrite,
-};
-use crate::{Result, SqlError, SqlState};
 
 /// The RETURNING of a statement, with the columns that the RETURNING of an action stands for.
 pub(super) struct Returning<'r> {

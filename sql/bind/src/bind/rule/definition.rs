@@ -5,12 +5,12 @@ use crate::bind::coerce::place;
 use crate::bind::stored::bind_noted;
 use crate::bind::written::{Definition, Written};
 use crate::bind::{BindContext, Binder, Names, same_expr};
-use crate::catalog::{Descriptor, RULE_RELATION, RulePart, StoredQuery};
-use crate::ir::{Expr, ExprKind, FromIndex, InsertSource, ModifyKind, Offset, Query, Target};
-use crate::syntax::ddl::CreateRule;
-use crate::syntax::{Body, Statement};
-use crate::words::TriggerEvent;
-use crate::{Result, SqlError, SqlState};
+use sql_catalog::catalog::{Descriptor, RULE_RELATION, RulePart, StoredQuery};
+use sql_catalog::ir::{Expr, ExprKind, FromIndex, InsertSource, ModifyKind, Offset, Query, Target};
+use sql_syntax::ddl::CreateRule;
+use sql_syntax::words::TriggerEvent;
+use sql_syntax::{Body, Statement};
+use sql_types::{Result, SqlError, SqlState};
 use sqlparser::ast;
 use std::sync::Arc;
 

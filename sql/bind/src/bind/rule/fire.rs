@@ -8,15 +8,15 @@ use crate::bind::updatable::{Command, NotUpdatable};
 use crate::bind::view_update::command_of;
 use crate::bind::written::{Change, Written};
 use crate::bind::{Binder, ParamTypes};
-use crate::catalog::{Descriptor, RuleDescriptor, StoredQuery};
-use crate::ir::{
+use sql_catalog::catalog::{Descriptor, RuleDescriptor, StoredQuery};
+use sql_catalog::ir::{
     BoolTest, Bound, ColumnRef, Expr, ExprKind, InsertSource, Modify, ModifyKind, Query, ReadAs, Rewritten,
     Target,
 };
-use crate::syntax::{self, Body, SessionStatement};
-use crate::types::{Datum, TypeRef};
-use crate::words::TriggerEvent;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_syntax::words::TriggerEvent;
+use sql_syntax::{Body, SessionStatement};
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast;
 
 /// Actions with rules of their own could double the statements at each level.
@@ -263,7 +263,7 @@ impl<'a> Binder<'a> {
 
 /// NOTIFY as a query; `None`: it is another action.
 fn notification(action: &StoredQuery) -> Result<Option<Query>> {
-    let Some(Body::Session(statement)) = syntax::parse(&action.text)?.pop().map(|it| it.body) else {
+    let Some(Body::Session(statement)) = sql_syntax::parse(&action.text)?.pop().map(|it| it.body) else {
         return Ok(None);
     };
     let SessionStatement::Notify { channel, payload } = *statement else { return Ok(None) };

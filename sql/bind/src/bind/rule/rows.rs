@@ -1,19 +1,20 @@
 //! What OLD and NEW stand for in one modification.
 
+use sql_catalog::catalog::{Column, Descriptor, TableDescriptor};
+use sql_catalog::ir::{
+    Cte, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind, InsertSource, Modify,
+    ModifyKind, Overriding, Query, ReadAs, SubqueryId, rewrite,
+};
+use sql_catalog::privilege::is_subject;
+use sql_syntax::words::PolicyCommand;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Result, SqlError};
+
 use super::OLD;
 use crate::bind::Binder;
 use crate::bind::security::{all_of, guarded, reads_target, reject_silence};
 use crate::bind::updatable::{TARGET, target_column};
 use crate::bind::view_update::is_default;
-use crate::catalog::{Column, Descriptor, TableDescriptor};
-use crate::ir::{
-    Cte, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind, InsertSource, Modify,
-    ModifyKind, Overriding, Query, ReadAs, SubqueryId, rewrite,
-};
-use crate::privilege::is_subject;
-use crate::types::{Datum, TypeRef};
-use crate::words::PolicyCommand;
-use crate::{Result, SqlError};
 
 /// The rows that a modification inserts or changes.
 #[derive(Clone)]

@@ -9,9 +9,9 @@ use super::{operands, string};
 use crate::bind::Binder;
 use crate::bind::from::numbered;
 use crate::bind::scope::Clause;
-use crate::ir::{Expr, ExprKind, FromEntry, FromItem, FromKind, TableFunction};
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::ir::{Expr, ExprKind, FromEntry, FromItem, FromKind, TableFunction};
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, TableAlias};
 
 /// As in a select list of PostgreSQL.

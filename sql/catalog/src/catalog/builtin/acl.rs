@@ -1,9 +1,9 @@
 //! The privileges that the system catalogs begin with.
 
 use super::definition::{INFORMATION_SCHEMA, VirtualTable};
-use crate::Oid;
 use crate::catalog::AclItem;
-use crate::words::{ObjectKind, Privileges};
+use sql_syntax::words::{ObjectKind, Privileges};
+use sql_types::Oid;
 use std::sync::OnceLock;
 
 /// Catalogs that only superusers may read.

@@ -3,11 +3,11 @@
 //! A row has the columns of PostgreSQL 15, and then those that are new or have another type in 18. A version sees a selection
 //! of them, so a plan or a view reads the same rows whichever version it was bound under.
 
-use crate::Oid;
 use crate::catalog::builtin;
-use crate::registry::{Registry, table};
-use crate::types::{Datum, TypeRef};
 use rustc_hash::FxHashMap;
+use sql_types::Oid;
+use sql_types::registry::{Registry, table};
+use sql_types::types::{Datum, TypeRef};
 use sql_types::version::PostgresVersion;
 use std::sync::OnceLock;
 

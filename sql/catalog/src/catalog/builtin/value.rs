@@ -1,8 +1,9 @@
 //! Values as the catalogs write them.
 
+use sql_types::Oid;
+use sql_types::types::Datum;
+
 use super::definition::VirtualColumn;
-use crate::Oid;
-use crate::types::Datum;
 
 pub fn name(text: impl AsRef<str>) -> Datum {
     Datum::text(text)
@@ -57,7 +58,7 @@ pub fn smallints(items: impl IntoIterator<Item = i16>) -> Datum {
 
 /// The two vector types count from 0.
 fn vector(element: Oid, items: Vec<Datum>) -> Datum {
-    let mut array = crate::types::ArrayValue::of(element, items);
+    let mut array = sql_types::types::ArrayValue::of(element, items);
     for dim in &mut array.dims {
         dim.lower = 0;
     }
@@ -95,7 +96,7 @@ pub(super) fn builtin(ty: Oid, text: &str) -> Datum {
         Oid::OID_ARRAY => oids(items(text).iter().filter_map(|w| w.parse().ok().map(Oid))),
         Oid::INT2_ARRAY => smallints(items(text).iter().filter_map(|w| w.parse().ok())),
         Oid::TEXT_ARRAY => texts(items(text)),
-        ty => match crate::registry::Registry::get().array_element(ty) {
+        ty => match sql_types::registry::Registry::get().array_element(ty) {
             Some(element) => Datum::array(element, items(text).into_iter().map(Datum::text).collect()),
             None => Datum::text(text),
         },

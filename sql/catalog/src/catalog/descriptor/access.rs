@@ -1,8 +1,8 @@
 //! Roles and access control lists.
 
-use crate::Oid;
-use crate::words::{ObjectKind, Privileges};
 use serde::{Deserialize, Serialize};
+use sql_syntax::words::{ObjectKind, Privileges};
+use sql_types::Oid;
 
 /// An item of a privilege list.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

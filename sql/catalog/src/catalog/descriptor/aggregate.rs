@@ -1,7 +1,7 @@
 //! User-defined aggregates: the part of a function descriptor that replaces the body.
 
-use crate::Oid;
 use serde::{Deserialize, Serialize};
+use sql_types::Oid;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct UserAggregate {

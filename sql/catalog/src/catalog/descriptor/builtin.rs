@@ -2,8 +2,8 @@
 //! record is as it ships.
 
 use super::AclItem;
-use crate::Oid;
 use serde::{Deserialize, Serialize};
+use sql_types::Oid;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct BuiltinDescriptor {

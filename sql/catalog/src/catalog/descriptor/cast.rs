@@ -1,8 +1,8 @@
 //! User-defined casts. They belong to their database: no schema has them.
 
-use crate::Oid;
-use crate::registry::CastContext;
 use serde::{Deserialize, Serialize};
+use sql_types::Oid;
+use sql_types::registry::CastContext;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct UserCast {

@@ -1,8 +1,8 @@
 //! User-defined collations, and the locale of a database.
 
-use crate::Oid;
-use crate::types::locale::{Collation, Ctype, Locale};
 use serde::{Deserialize, Serialize};
+use sql_types::Oid;
+use sql_types::types::locale::{Collation, Ctype, Locale};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct CollationDescriptor {

@@ -1,8 +1,8 @@
 //! Columns of tables, views and composite types.
 
 use super::{AclItem, TableDescriptor};
-use crate::types::TypeRef;
 use serde::{Deserialize, Serialize};
+use sql_types::types::TypeRef;
 
 /// A column; `number` (attnum, from 1) is its identity forever.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -1,8 +1,8 @@
 //! Checks and foreign keys, and the timing of all constraint checks.
 
-use crate::Oid;
-use crate::words::Deferral;
 use serde::{Deserialize, Serialize};
+use sql_syntax::words::Deferral;
+use sql_types::Oid;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct CheckConstraint {

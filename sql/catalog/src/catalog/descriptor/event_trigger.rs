@@ -1,8 +1,8 @@
 //! Event triggers.
 
-use crate::Oid;
-use crate::words::Fires;
 use serde::{Deserialize, Serialize};
+use sql_syntax::words::Fires;
+use sql_types::Oid;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct EventTriggerDescriptor {

@@ -1,10 +1,10 @@
 //! Extensions.
 
 use super::AclItem;
-use crate::Oid;
 use crate::catalog::CatalogSnapshot;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use sql_types::Oid;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

@@ -2,9 +2,9 @@
 
 use super::{AclItem, Descriptor, TableDescriptor};
 use crate::catalog::CatalogSnapshot;
-use crate::words::ObjectKind;
-use crate::{Oid, Result, SqlError, SqlState};
 use serde::{Deserialize, Serialize};
+use sql_syntax::words::ObjectKind;
+use sql_types::{Oid, Result, SqlError, SqlState};
 
 /// A foreign-data wrapper or a server.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -1,11 +1,11 @@
 //! User-defined functions.
 
 use super::{AclItem, StoredQuery, UserAggregate};
-use crate::Oid;
-use crate::types::{RowField, RowShape, TypeRef};
-use crate::words::FunctionLanguage;
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
+use sql_syntax::words::FunctionLanguage;
+use sql_types::Oid;
+use sql_types::types::{RowField, RowShape, TypeRef};
 use std::borrow::Cow;
 
 /// A user-defined function.

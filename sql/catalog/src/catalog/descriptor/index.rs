@@ -1,12 +1,12 @@
 //! Indexes.
 
 use super::TableDescriptor;
-use crate::Oid;
 use crate::catalog::keys::{has_version_2_terms, is_indexable_range, is_number_or_time, vector_distance};
 use crate::catalog::{Bindings, CatalogSnapshot, Descriptor, stored_functions};
-use crate::types::TypeRef;
-use crate::words::Deferral;
 use serde::{Deserialize, Serialize};
+use sql_syntax::words::Deferral;
+use sql_types::Oid;
+use sql_types::types::TypeRef;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct IndexDescriptor {
@@ -235,7 +235,7 @@ impl IndexColumn {
         match &self.expr {
             None => table.column(self.column).map_or_else(String::new, |c| c.name.clone()),
             Some(text) => {
-                crate::syntax::expression(text).ok().and_then(name_of).unwrap_or_else(|| "expr".to_owned())
+                sql_syntax::expression(text).ok().and_then(name_of).unwrap_or_else(|| "expr".to_owned())
             }
         }
     }

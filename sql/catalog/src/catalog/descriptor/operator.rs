@@ -1,7 +1,7 @@
 //! User-defined operators.
 
-use crate::Oid;
 use serde::{Deserialize, Serialize};
+use sql_types::Oid;
 
 /// Each OID that an operator can be without is `Oid::NONE` then.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

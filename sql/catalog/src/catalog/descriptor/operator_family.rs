@@ -1,9 +1,9 @@
 //! User-defined operator families and classes.
 
 use super::AccessMethod;
-use crate::Oid;
-use crate::words::{FamilyKind, MemberKind};
 use serde::{Deserialize, Serialize};
+use sql_syntax::words::{FamilyKind, MemberKind};
+use sql_types::Oid;
 
 /// An operator family, or an operator class: the members of a family that one type cannot be without.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

@@ -1,8 +1,8 @@
 //! Partitioned tables and their partitions.
 
 use super::IndexColumn;
-use crate::Oid;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use sql_types::Oid;
 
 /// The key that determines a row's partition.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,9 +1,9 @@
 //! Row security.
 
 use super::StoredRelation;
-use crate::Oid;
-use crate::words::PolicyCommand;
 use serde::{Deserialize, Serialize};
+use sql_syntax::words::PolicyCommand;
+use sql_types::Oid;
 
 /// Who sees and writes which rows of a table.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

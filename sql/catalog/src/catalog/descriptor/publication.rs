@@ -1,8 +1,8 @@
 //! Publications. A table or a schema holds its own memberships.
 
-use crate::Oid;
-use crate::words::TriggerEvent;
 use serde::{Deserialize, Serialize};
+use sql_syntax::words::TriggerEvent;
+use sql_types::Oid;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct PublicationDescriptor {

@@ -1,9 +1,9 @@
 //! Rules on INSERT, UPDATE and DELETE.
 
 use super::{StoredQuery, StoredRelation};
-use crate::Oid;
-use crate::words::{Fires, TriggerEvent};
 use serde::{Deserialize, Serialize};
+use sql_syntax::words::{Fires, TriggerEvent};
+use sql_types::Oid;
 
 /// What the texts of a rule call its relation in `StoredQuery::relations`. No identifier has this character.
 pub const RULE_RELATION: &str = "\0";

@@ -1,8 +1,8 @@
 //! Sagas as objects of a schema. Their versions and runs are rows of the tables in `saga::store`.
 
 use super::AclItem;
-use crate::Oid;
 use serde::{Deserialize, Serialize};
+use sql_types::Oid;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct SagaDescriptor {

@@ -1,8 +1,8 @@
 //! Databases and schemas.
 
 use super::{AclItem, DefaultAcl, RoleSettings, UserCast};
-use crate::Oid;
 use serde::{Deserialize, Serialize};
+use sql_types::Oid;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct DatabaseDescriptor {

@@ -1,8 +1,8 @@
 //! Sequences.
 
 use super::AclItem;
-use crate::Oid;
 use serde::{Deserialize, Serialize};
+use sql_types::Oid;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct SequenceDescriptor {

@@ -1,8 +1,8 @@
 //! Shadow tables of online ALTER TABLE.
 
 use super::TableDescriptor;
-use crate::Oid;
 use serde::{Deserialize, Serialize};
+use sql_types::Oid;
 
 /// A shadow table: the table as a running ALTER TABLE will leave it. Until then writers maintain both. It is invisible to
 /// users, and the job that backfills it has its OID.

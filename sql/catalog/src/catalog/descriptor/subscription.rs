@@ -1,9 +1,9 @@
 //! Subscriptions to the publications of another server.
 
 use super::Descriptor;
-use crate::Oid;
 use crate::catalog::CatalogSnapshot;
 use serde::{Deserialize, Serialize};
+use sql_types::Oid;
 use std::fmt;
 use txn::Lsn;
 

@@ -4,9 +4,9 @@ use super::{
     AclItem, CheckConstraint, Column, ForeignKey, ForeignTable, MaterializedView, Partition, PartitionKey,
     RowSecurity, Trigger, ViewDescriptor,
 };
-use crate::Oid;
-use crate::words::{OnCommit, ReplicaIdentity, TableMethod};
 use serde::{Deserialize, Serialize};
+use sql_syntax::words::{OnCommit, ReplicaIdentity, TableMethod};
+use sql_types::Oid;
 use storage::key::{BTREE_SIDS, UNLOGGED_SIDS};
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

@@ -1,8 +1,8 @@
 //! Tablespaces.
 
 use super::AclItem;
-use crate::Oid;
 use serde::{Deserialize, Serialize};
+use sql_types::Oid;
 
 /// A named placement policy, shared by all databases. The two built-in tablespaces have no descriptor.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

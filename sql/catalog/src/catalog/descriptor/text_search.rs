@@ -1,7 +1,7 @@
 //! User-defined text search configurations and dictionaries.
 
-use crate::Oid;
 use serde::{Deserialize, Serialize};
+use sql_types::Oid;
 
 /// Its parser is the default one.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -1,8 +1,8 @@
 //! Triggers.
 
-use crate::Oid;
-use crate::words::{Deferral, Fires, TriggerEvent, TriggerTiming};
 use serde::{Deserialize, Serialize};
+use sql_syntax::words::{Deferral, Fires, TriggerEvent, TriggerTiming};
+use sql_types::Oid;
 
 /// A function that runs when rows of a table change.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -1,9 +1,9 @@
 //! Types: composite ones, enums, domains and ranges.
 
 use super::{AclItem, CheckConstraint, Column};
-use crate::Oid;
-use crate::types::{EnumLabels, EnumValue, TypeRef};
 use serde::{Deserialize, Serialize};
+use sql_types::Oid;
+use sql_types::types::{EnumLabels, EnumValue, TypeRef};
 
 /// A composite type: a relation without rows. As with a table, the type is the relation's row type
 /// (`oid::derived`).

@@ -1,9 +1,9 @@
 //! Views and their stored queries.
 
 use super::{AclItem, Column, RowLayout, RulePart, TableDescriptor, Trigger};
-use crate::Oid;
-use crate::words::{TriggerEvent, TriggerTiming};
 use serde::{Deserialize, Serialize};
+use sql_syntax::words::{TriggerEvent, TriggerTiming};
+use sql_types::Oid;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct ViewDescriptor {

@@ -10,7 +10,8 @@
 
 use super::{CatalogStore, decode_row, encode};
 use crate::catalog::{CatalogSnapshot, Change, Descriptor};
-use crate::{Oid, Result, SqlError, txn_error};
+use crate::txn_error;
+use sql_types::{Oid, Result, SqlError};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use storage::Ts;

@@ -3,7 +3,7 @@
 
 use super::{DESCRIPTORS, assemble, decode, shared};
 use crate::catalog::{CatalogSnapshot, Descriptor};
-use crate::{Oid, Result};
+use sql_types::{Oid, Result};
 use std::collections::HashMap;
 use std::sync::Arc;
 use storage::engine::{AnySnapshot, Iter as _, ReadMode, Snapshot as _, Space};

@@ -2,7 +2,8 @@
 
 use super::{CatalogStore, catalog_span, decode};
 use crate::catalog::Change;
-use crate::{Result, txn_error};
+use crate::txn_error;
+use sql_types::Result;
 use std::collections::BTreeMap;
 use std::pin::Pin;
 use std::sync::Arc;

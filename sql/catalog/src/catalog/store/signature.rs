@@ -9,7 +9,8 @@
 
 use super::DESCRIPTORS;
 use crate::catalog::{CatalogSnapshot, Descriptor, FunctionDescriptor};
-use crate::{Oid, Result, txn_error};
+use crate::txn_error;
+use sql_types::{Oid, Result};
 use std::collections::HashSet;
 use std::sync::Arc;
 use storage::engine::{Direction, Span};

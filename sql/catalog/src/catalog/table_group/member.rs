@@ -1,7 +1,7 @@
 //! The values of a group's column, and where they lie in one table or index.
 
-use crate::Oid;
-use crate::types::TypeRef;
+use sql_types::Oid;
+use sql_types::types::TypeRef;
 use storage::engine::Span;
 use storage::key::{
     ColumnOrder, KeyDatum, KeyKind, KeyReader, KeyWriter, SortOrder, prefix_end, prefix_span,

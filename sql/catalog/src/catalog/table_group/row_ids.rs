@@ -5,7 +5,7 @@
 //! moves no row. Slice 0 has the rows from before the first split, and those of ranges that own no slice.
 
 use super::{GroupValue, KeylessTable, SpanMove, SpanParts, TableGroup};
-use crate::Oid;
+use sql_types::Oid;
 use std::collections::BTreeSet;
 use std::ops::Range;
 use storage::engine::{RangeId, Span};

@@ -2,10 +2,11 @@
 //!
 //! `CASE WHEN a THEN (SELECT …) END` evaluates the subquery for rows with `a` only: for others the subquery may be slow, or fail.
 
+use sql_types::Oid;
+use sql_types::types::TypeRef;
+
 use super::{any, children, set_case_operand};
-use crate::Oid;
 use crate::ir::{BoolTest, Expr, ExprKind, Subquery};
-use crate::types::TypeRef;
 
 /// A subquery that was taken out of an expression.
 pub struct GuardedSubquery {

@@ -2,7 +2,7 @@
 //!
 //! See <https://www.postgresql.org/docs/15/sql-altertable.html>.
 
-use crate::syntax::ddl::{AlterAction, ColumnHint, Detaching};
+use sql_syntax::ddl::{AlterAction, ColumnHint, Detaching};
 use sqlparser::ast::TableConstraint;
 use txn::TableMode;
 

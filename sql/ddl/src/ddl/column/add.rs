@@ -3,18 +3,18 @@
 
 use super::definition::{Definition, handed_down, push, settle_generated};
 use super::neutral_text;
-use crate::access::ExecContext;
-use crate::catalog::{Column, Descriptor, SequenceDescriptor, TableDescriptor};
 use crate::ddl::binding::{bind_default, check_constants};
 use crate::ddl::names::fold;
 use crate::ddl::partition_tree::{self, rejected, unfit};
 use crate::ddl::table::set_layout;
 use crate::ddl::{change, composite, constraint, inherit, rewrite, row_value};
-use crate::expr::{EvalContext, compile};
-use crate::ir::Rewrite;
-use crate::plan::{self, ColumnSource, PlanContext};
-use crate::table::contains_nulls;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::catalog::{Column, Descriptor, SequenceDescriptor, TableDescriptor};
+use sql_catalog::ir::Rewrite;
+use sql_plan::expr::{EvalContext, compile};
+use sql_plan::plan::{self, ColumnSource, PlanContext};
+use sql_plan::table::contains_nulls;
+use sql_runtime::access::ExecContext;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ColumnDef;
 
 pub(in crate::ddl) async fn add(
@@ -72,7 +72,7 @@ async fn hand_down(cx: &mut ExecContext<'_>, parent: Oid, column: &Column) -> Re
             }
             continue;
         }
-        let own_row = crate::oid::derived::row_type(child);
+        let own_row = sql_types::oid::derived::row_type(child);
         composite::reject_member(cx.txn.catalog().snapshot(), &column.name, column.ty, own_row)?;
         push(&mut table, column.clone())?;
         fill(cx, table, vec![]).await?;

@@ -1,20 +1,20 @@
 //! Columns as CREATE TABLE and ADD COLUMN declare them.
 
 use super::identity::require_integer;
-use crate::access::ExecContext;
-use crate::bind::system_column_number;
-use crate::catalog::sequences::Purpose;
-use crate::catalog::{Column, ColumnHints, Identity, Persistence, SequenceDescriptor, TableDescriptor};
 use crate::ddl::binding::{self, ExprSite, bind_text, check_constants, check_place, usable_type};
 use crate::ddl::names::{fold, made_up};
 use crate::ddl::stored::{self, StoredText, for_children};
 use crate::ddl::{composite, constraint, sequence, volatility};
-use crate::pgcatalog::expression::columns_read;
-use crate::syntax::ddl::{NotNullClause, SequenceOption};
-use crate::syntax::newer::{column_hint, is_not_null};
-use crate::syntax::sequence_name;
-use crate::types::TypeRef;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_bind::bind::system_column_number;
+use sql_catalog::catalog::sequences::Purpose;
+use sql_catalog::catalog::{Column, ColumnHints, Identity, Persistence, SequenceDescriptor, TableDescriptor};
+use sql_runtime::access::ExecContext;
+use sql_syntax::ddl::{NotNullClause, SequenceOption};
+use sql_syntax::newer::{column_hint, is_not_null};
+use sql_syntax::sequence_name;
+use sql_system::pgcatalog::expression::columns_read;
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{
     ColumnDef, ColumnOption, ColumnOptionDef, DataType, GeneratedAs, GeneratedExpressionMode, TableConstraint,
 };
@@ -66,7 +66,7 @@ impl Definition {
     /// Takes a column as the table's own; its number. It takes the place of an inherited one of its name.
     pub(in crate::ddl) fn declare(&mut self, column: Column, cx: &ExecContext<'_>) -> Result<i16> {
         reject_system_name(&column.name)?;
-        let own_row = crate::oid::derived::row_type(self.table.oid);
+        let own_row = sql_types::oid::derived::row_type(self.table.oid);
         composite::reject_member(cx.txn.catalog().snapshot(), &column.name, column.ty, own_row)?;
         let number = match self.table.column_named(&column.name).map(|known| (known.number, known.inherited))
         {

@@ -1,11 +1,12 @@
 //! ALTER COLUMN … SET EXPRESSION.
 
+use sql_catalog::catalog::{Descriptor, TableDescriptor};
+use sql_plan::plan::{self, PlanContext};
+use sql_runtime::access::{ExecContext, Steps};
+use sql_types::Result;
+
 use super::{position, settle_generated, unfit};
-use crate::Result;
-use crate::access::{ExecContext, Steps};
-use crate::catalog::{Descriptor, TableDescriptor};
 use crate::ddl::{change, exclusion, partition, partition_tree, retype, rewrite, stored};
-use crate::plan::{self, PlanContext};
 
 /// Recomputes a stored column in every row, and checks the constraints over it.
 pub(super) async fn set(

@@ -1,13 +1,14 @@
 //! Identity columns. An identity and its sequence belong to one table. Under PostgreSQL 18, its partitions share them.
 
+use sql_catalog::catalog::{Descriptor, Identity, SequenceDescriptor, TableDescriptor};
+use sql_runtime::access::ExecContext;
+use sql_syntax::ddl::{AlterAction, SequenceOption};
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::{Definition, unfit};
-use crate::access::ExecContext;
-use crate::catalog::{Descriptor, Identity, SequenceDescriptor, TableDescriptor};
 use crate::ddl::dependency::Object;
 use crate::ddl::partition_tree::{self, not_only, rejected};
 use crate::ddl::{change, drop as dropping, index, names, sequence};
-use crate::syntax::ddl::{AlterAction, SequenceOption};
-use crate::{Oid, Result, SqlError, SqlState};
 
 /// Reports 22023 for a type that no sequence counts in.
 pub(super) fn require_integer(ty: Oid) -> Result<Oid> {

@@ -2,13 +2,13 @@
 //! do not come here: a child can then drop what its parent has.
 
 use super::{Definition, allow_nulls, position, reject_system, unfit};
-use crate::access::ExecContext;
-use crate::catalog::{Column, Descriptor, IndexColumn, NotNull, TableDescriptor};
 use crate::ddl::names::fold;
 use crate::ddl::partition_tree::{self, not_only, rejected};
 use crate::ddl::{change, constraint, foreign_key, index, rewrite};
-use crate::syntax::ddl::{AlterAction, NotNullClause};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::catalog::{Column, Descriptor, IndexColumn, NotNull, TableDescriptor};
+use sql_runtime::access::ExecContext;
+use sql_syntax::ddl::{AlterAction, NotNullClause};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::Ident;
 
 /// The constraint of a name. A derived name counts only in a version that shows it.

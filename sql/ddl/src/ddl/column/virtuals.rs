@@ -1,16 +1,17 @@
 //! What a virtual column cannot have, as in PostgreSQL 18: its values are not stored, and each reader evaluates its expression.
 
-use crate::access::ExecContext;
-use crate::bind::body::bind_stored_calling;
-use crate::bind::virtuals::column_value;
-use crate::catalog::{Column, IndexDescriptor, TableDescriptor};
+use sql_bind::bind::body::bind_stored_calling;
+use sql_bind::bind::virtuals::column_value;
+use sql_catalog::catalog::{Column, IndexDescriptor, TableDescriptor};
+use sql_catalog::ir::{CastKind, Expr, ExprKind, rewrite};
+use sql_plan::plan::ColumnSource;
+use sql_runtime::access::ExecContext;
+use sql_system::pgcatalog::expression::columns_read;
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use crate::ddl::row_value::{RowValue, over_row};
 use crate::ddl::stored::StoredText;
-use crate::ir::{CastKind, Expr, ExprKind, rewrite};
-use crate::pgcatalog::expression::columns_read;
-use crate::plan::ColumnSource;
-use crate::types::TypeRef;
-use crate::{Oid, Result, SqlError, SqlState};
 
 fn unsupported(what: &str) -> SqlError {
     SqlError::new(

@@ -1,10 +1,10 @@
 //! The locale of a new database.
 
-use crate::access::ExecContext;
-use crate::catalog::{DatabaseDescriptor, DatabaseLocale, Descriptor};
-use crate::functions::check_locale;
-use crate::types::locale::{Locale, builtin_name};
-use crate::{Result, SqlError, SqlState};
+use sql_catalog::catalog::{DatabaseDescriptor, DatabaseLocale, Descriptor};
+use sql_functions::check_locale;
+use sql_runtime::access::ExecContext;
+use sql_types::types::locale::{Locale, builtin_name};
+use sql_types::{Result, SqlError, SqlState};
 
 pub(super) const OPTIONS: [&str; 7] =
     ["locale", "lc_collate", "lc_ctype", "locale_provider", "icu_locale", "builtin_locale", "icu_rules"];

@@ -1,13 +1,14 @@
 //! Dependents whose stored query or expression is bound to an object or to a column.
 
-use super::{DependencyKind, Object, referring_queries, referring_tables};
-use crate::Oid;
-use crate::bind::{TextKind, bind_view_neutrally, keys_relied_on, stored_mentions};
-use crate::catalog::{
+use sql_bind::bind::{TextKind, bind_view_neutrally, keys_relied_on, stored_mentions};
+use sql_catalog::catalog::{
     Bindings, CatalogSnapshot, ExpressionOwner, IndexDescriptor, PolicyPredicate, StoredRowType,
 };
+use sql_types::Oid;
+use sql_types::oid::derived;
+
+use super::{DependencyKind, Object, referring_queries, referring_tables};
 use crate::ddl::stored::StoredText;
-use crate::oid::derived;
 
 /// The object to drop when one of its expressions loses a dependency.
 pub(super) fn holder(object: Oid, owner: ExpressionOwner) -> Object {

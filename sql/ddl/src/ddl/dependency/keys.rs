@@ -1,7 +1,8 @@
 //! What depends on indexes, foreign keys and triggers: their parts and copies in partitions, and the keys that rely on them.
 
+use sql_catalog::catalog::CatalogSnapshot;
+
 use super::{DependencyKind, Object};
-use crate::catalog::CatalogSnapshot;
 
 pub(super) fn dependents(
     catalog: &CatalogSnapshot,

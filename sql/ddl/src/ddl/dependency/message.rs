@@ -1,15 +1,15 @@
 //! The messages of DROP about objects and their dependents.
 
 use super::{Dependent, Object, column_type, through_array};
-use crate::access::ExecContext;
-use crate::bind::{Names, function_shown};
-use crate::catalog::{Descriptor, PLPGSQL_EXTENSION};
 use crate::ddl::extension::member::as_object;
-use crate::oid::derived;
-use crate::pgcatalog::class_shown;
-use crate::quote::quote_identifier;
-use crate::types::TypeLookup;
-use crate::{Oid, SqlError, SqlState};
+use sql_bind::bind::{Names, function_shown};
+use sql_catalog::catalog::{Descriptor, PLPGSQL_EXTENSION};
+use sql_runtime::access::ExecContext;
+use sql_system::pgcatalog::class_shown;
+use sql_types::oid::derived;
+use sql_types::quote::quote_identifier;
+use sql_types::types::TypeLookup;
+use sql_types::{Oid, SqlError, SqlState};
 use std::collections::HashSet;
 
 /// Lines of an error's detail; a note shows how many more there are.
@@ -173,7 +173,7 @@ pub(in crate::ddl) fn confirm(
     requested: &[Object],
     all: &[Dependent],
     cascade: bool,
-) -> crate::Result<()> {
+) -> sql_types::Result<()> {
     let names = Names { catalog: cx.txn.catalog().snapshot(), session: cx.info };
     // PostgreSQL reports what was found last first.
     let users = all.iter().rev().filter(|d| d.needs_cascade());

@@ -1,9 +1,10 @@
 //! What depends on operator families and classes, and what these depend on.
 
+use sql_catalog::catalog::{CatalogSnapshot, OperatorFamilyDescriptor};
+use sql_types::Oid;
+use sql_types::registry::extension;
+
 use super::{DependencyKind, Object, tables};
-use crate::Oid;
-use crate::catalog::{CatalogSnapshot, OperatorFamilyDescriptor};
-use crate::registry::extension;
 
 pub(super) fn dependents(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, DependencyKind)) {
     let extension_of = |used| catalog.extension(extension::bringing(used)?.name).map(|it| it.oid);

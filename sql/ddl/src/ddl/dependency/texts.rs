@@ -2,18 +2,18 @@
 
 use super::bound::{holder, holders};
 use super::{DependencyKind, Object, stored_queries};
-use crate::bind::{
+use sql_bind::bind::{
     TextKind, bind_policy, bind_stored_expr, bind_trigger_condition, bind_view_neutrally, stored_mentions,
 };
-use crate::catalog::stored_text::stored_sequences;
-use crate::catalog::{
+use sql_catalog::catalog::stored_text::stored_sequences;
+use sql_catalog::catalog::{
     CatalogSnapshot, Descriptor, ExpressionOwner, PolicyPredicate, domain_row, function_oid_name,
 };
-use crate::info::SessionInfo;
-use crate::ir::{CastKind, Expr, ExprKind, rewrite};
-use crate::oid::derived;
-use crate::types::TypeRef;
-use crate::{Oid, Result, SqlError};
+use sql_catalog::ir::{CastKind, Expr, ExprKind, rewrite};
+use sql_state::info::SessionInfo;
+use sql_types::oid::derived;
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result, SqlError};
 use std::borrow::Cow;
 
 /// The objects that store a query or an expression that means nothing without an extension.

@@ -1,15 +1,15 @@
 //! What a command has done, found by comparing the catalog before and after it.
 
 use super::subject::Subjects;
-use crate::Oid;
-use crate::access::ExecContext;
-use crate::catalog::{CatalogSnapshot, Descriptor, TypeDefinition};
 use crate::ddl::dependency::{self, Object};
-use crate::info::event::{DdlCommand, DroppedObject, ObjectAddress};
-use crate::pgcatalog::address::{Part, PartKind, parts};
-use crate::syntax::Body;
-use crate::syntax::access::{AccessStatement, Targets};
 use rustc_hash::FxHashSet;
+use sql_catalog::catalog::{CatalogSnapshot, Descriptor, TypeDefinition};
+use sql_runtime::access::ExecContext;
+use sql_state::info::event::{DdlCommand, DroppedObject, ObjectAddress};
+use sql_syntax::Body;
+use sql_syntax::access::{AccessStatement, Targets};
+use sql_system::pgcatalog::address::{Part, PartKind, parts};
+use sql_types::Oid;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -166,7 +166,7 @@ fn granted_kind(access: &AccessStatement) -> Option<String> {
         return None;
     };
     let kind = match &grant.targets {
-        Targets::AllInSchemas { kind: crate::words::ObjectKind::Function, routines, .. } => {
+        Targets::AllInSchemas { kind: sql_syntax::words::ObjectKind::Function, routines, .. } => {
             routines.word().to_owned()
         }
         Targets::Named { kind, .. } | Targets::AllInSchemas { kind, .. } => kind.word().to_owned(),

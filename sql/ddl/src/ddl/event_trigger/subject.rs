@@ -1,18 +1,18 @@
 //! The existing objects that a statement names. What is missing is left out: the statement itself reports it.
 
-use crate::Oid;
-use crate::access::ExecContext;
-use crate::catalog::Descriptor;
 use crate::ddl::names::{self, fold};
 use crate::ddl::{cast, drop, operator, operator_family, role, routine, rule, statistics};
-use crate::info::event::ObjectAddress;
-use crate::pgcatalog::address::{Part, PartKind, parts};
-use crate::syntax::access::AccessStatement;
-use crate::syntax::ddl::{
+use sql_catalog::catalog::Descriptor;
+use sql_runtime::access::ExecContext;
+use sql_state::info::event::ObjectAddress;
+use sql_syntax::access::AccessStatement;
+use sql_syntax::ddl::{
     AlterAction, CommentOn, FamilyName, ObjectKind, OperatorSignature, OperatorStatement, RoutineKind,
     RoutineName, RuleName,
 };
-use crate::syntax::{Body, DdlStatement};
+use sql_syntax::{Body, DdlStatement};
+use sql_system::pgcatalog::address::{Part, PartKind, parts};
+use sql_types::Oid;
 use sqlparser::ast::{DataType, Ident, ObjectName};
 
 pub(super) struct Subjects<'c, 'x>(pub(super) &'c ExecContext<'x>);

@@ -1,9 +1,10 @@
 //! The command tags that event triggers fire for.
 
-use crate::syntax::access::{AccessStatement, Targets};
-use crate::syntax::ddl::{CommentOn, CreateTextSearch, LargeObjectChange, ObjectKind, OperatorStatement};
-use crate::syntax::{Body, DdlStatement, Statement};
-use crate::{Result, SqlError, SqlState, words};
+use sql_syntax::access::{AccessStatement, Targets};
+use sql_syntax::ddl::{CommentOn, CreateTextSearch, LargeObjectChange, ObjectKind, OperatorStatement};
+use sql_syntax::words;
+use sql_syntax::{Body, DdlStatement, Statement};
+use sql_types::{Result, SqlError, SqlState};
 use sqlparser::ast::Statement as Ast;
 
 /// What follows CREATE, ALTER or DROP in PostgreSQL's tags, whether it can be created here or not.

@@ -1,13 +1,13 @@
 //! Installs and updates an extension from its control file and scripts.
 
 use super::{member, named, no_version, report_no_update, require, require_installer, required, script};
-use crate::access::ExecContext;
-use crate::catalog::{Descriptor, ExtensionDescriptor, ExternalExtension};
 use crate::ddl::names::{fold, schema_named};
 use crate::ddl::{change, schema};
-use crate::shared::extension_files::{Control, ExtensionFiles};
-use crate::syntax::ddl::CreateExtension;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::catalog::{Descriptor, ExtensionDescriptor, ExternalExtension};
+use sql_runtime::access::ExecContext;
+use sql_state::shared::extension_files::{Control, ExtensionFiles};
+use sql_syntax::ddl::CreateExtension;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Ident, SchemaName};
 use std::sync::Arc;
 

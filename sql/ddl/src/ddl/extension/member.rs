@@ -1,12 +1,14 @@
 //! The objects that belong to an external extension: those that its scripts create, and those of ALTER EXTENSION ADD.
 
-use crate::access::ExecContext;
-use crate::bind::Names;
-use crate::catalog::{AclItem, CatalogSnapshot, Descriptor, ExtensionDescriptor, ExternalExtension};
+use sql_bind::bind::Names;
+use sql_catalog::catalog::{AclItem, CatalogSnapshot, Descriptor, ExtensionDescriptor, ExternalExtension};
+use sql_catalog::privilege;
+use sql_runtime::access::ExecContext;
+use sql_syntax::ddl::CommentOn;
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use crate::ddl::dependency::{Object, describe, kind_word, required_by};
 use crate::ddl::{cast, change, comment, drop, operator, operator_family, routine};
-use crate::syntax::ddl::CommentOn;
-use crate::{Oid, Result, SqlError, SqlState, privilege};
 
 /// Makes a new object or cast a member of the extension whose script is running.
 pub(in crate::ddl) fn note_created(object: Oid, cx: &ExecContext<'_>) {

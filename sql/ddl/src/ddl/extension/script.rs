@@ -1,18 +1,18 @@
 //! Runs the script of an external extension, inside the transaction of its CREATE or ALTER EXTENSION.
 
-use crate::access::inner::run_inner;
-use crate::access::{Discard, ExecContext, MayEnd, Steps};
-use crate::bind::ParamTypes;
-use crate::catalog::{CatalogSnapshot, schema_name};
-use crate::info::effects::SettingChange;
-use crate::info::{SecurityContext, SessionInfo};
-use crate::plan::{self, PlanContext, Plans};
-use crate::quote::quote_identifier;
-use crate::settings::{NoticeLevel, notice_level};
-use crate::shared::extension_files::Control;
-use crate::syntax::alone::runs_alone;
-use crate::syntax::{self, Body, DdlStatement, Fragment, Statement};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_bind::bind::ParamTypes;
+use sql_catalog::catalog::{CatalogSnapshot, schema_name};
+use sql_catalog::settings::{NoticeLevel, notice_level};
+use sql_plan::plan::{self, PlanContext, Plans};
+use sql_runtime::access::inner::run_inner;
+use sql_runtime::access::{Discard, ExecContext, MayEnd, Steps};
+use sql_state::info::effects::SettingChange;
+use sql_state::info::{SecurityContext, SessionInfo};
+use sql_state::shared::extension_files::Control;
+use sql_syntax::alone::runs_alone;
+use sql_syntax::{Body, DdlStatement, Fragment, Statement};
+use sql_types::quote::quote_identifier;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 
 /// The caller has checked that the role may run it. Its settings end with it, and only its warnings reach the client.
@@ -24,7 +24,7 @@ pub(super) async fn run(
 ) -> Result<()> {
     let catalog = cx.txn.catalog().shared().clone();
     let text = substituted(script, control, schema, cx)?;
-    let statements = syntax::parse(&text).map_err(|error| {
+    let statements = sql_syntax::parse(&text).map_err(|error| {
         let start = error.fields().at.unwrap_or_default();
         located(error, &text, start)
     })?;

@@ -1,12 +1,13 @@
 //! What ALTER TABLE does to a foreign key that exists: when it is checked, and whether at all.
 
+use sql_catalog::catalog::{CatalogSnapshot, Descriptor, ForeignKey, TableDescriptor};
+use sql_runtime::access::ExecContext;
+use sql_syntax::words::Deferral;
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::partitioned::{rewrite_descriptors, validate_all};
-use crate::access::ExecContext;
-use crate::catalog::{CatalogSnapshot, Descriptor, ForeignKey, TableDescriptor};
 use crate::ddl::index::current;
 use crate::ddl::{change, constraint};
-use crate::words::Deferral;
-use crate::{Oid, Result, SqlError, SqlState};
 
 /// ALTER CONSTRAINT.
 pub(in crate::ddl) async fn set_attributes(

@@ -3,15 +3,16 @@
 //! A transaction that changes referenced rows searches for referencing rows in the partitions that it knows. So a partition is
 //! attached only while the referenced table has no writer, and detached only while the referencing tables have none.
 
+use sql_catalog::catalog::{Descriptor, ForeignKey, TableDescriptor};
+use sql_exec::write::{Hold, reject_leaving};
+use sql_runtime::access::ExecContext;
+use sql_syntax::words::Privileges;
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::{generated_name, plan_of, require_on_columns, validate};
-use crate::access::ExecContext;
-use crate::catalog::{Descriptor, ForeignKey, TableDescriptor};
 use crate::ddl::change;
 use crate::ddl::constraint::has_constraint;
 use crate::ddl::index::current;
-use crate::exec::write::{Hold, reject_leaving};
-use crate::words::Privileges;
-use crate::{Oid, Result, SqlError, SqlState};
 
 /// Copies that were made, each with its table. Their rows have not been looked at.
 type Made = Vec<(Oid, ForeignKey)>;

@@ -1,10 +1,10 @@
 //! `LANGUAGE internal`: another name for a built-in function. It is stored as an SQL function that calls that one.
 
-use crate::catalog::FunctionDescriptor;
-use crate::quote::quote_identifier;
-use crate::registry::{ProcKind, Registry};
-use crate::words::FunctionLanguage;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::catalog::FunctionDescriptor;
+use sql_syntax::words::FunctionLanguage;
+use sql_types::quote::quote_identifier;
+use sql_types::registry::{ProcKind, Registry};
+use sql_types::{Oid, Result, SqlError, SqlState};
 
 /// Replaces the symbol in the body by the call.
 pub(super) fn resolve(function: &mut FunctionDescriptor) -> Result<()> {

@@ -1,13 +1,14 @@
 //! Unquoted function bodies are bound when they are created, as views are.
 
-use crate::access::ExecContext;
-use crate::bind::{BindContext, ParamTypes, bind_body_statement, is_polymorphic};
-use crate::catalog::{FunctionDescriptor, StoredQuery, UnquotedBody};
+use sql_bind::bind::{BindContext, ParamTypes, bind_body_statement, is_polymorphic};
+use sql_catalog::catalog::{FunctionDescriptor, StoredQuery, UnquotedBody};
+use sql_catalog::ir::{CteBody, Query};
+use sql_runtime::access::ExecContext;
+use sql_syntax::ddl::FunctionBody;
+use sql_syntax::{Body, Statement};
+use sql_types::{Result, SqlError, SqlState};
+
 use crate::ddl::{respell, view};
-use crate::ir::{CteBody, Query};
-use crate::syntax::ddl::FunctionBody;
-use crate::syntax::{Body, Statement};
-use crate::{Result, SqlError, SqlState};
 
 /// `None`: the body is a string.
 pub(super) fn bound(
@@ -60,7 +61,7 @@ fn stored(
     if view::reads_temporary(cx, &stored) {
         return not_built("a temporary table");
     }
-    crate::bind::reject_role_literals(&stored.types)?;
+    sql_bind::bind::reject_role_literals(&stored.types)?;
     respell::fix_times(cx, &mut stored, Some(function));
     Ok((query, stored))
 }

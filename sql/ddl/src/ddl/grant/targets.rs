@@ -1,17 +1,18 @@
 //! The objects that a GRANT or REVOKE names.
 
-use crate::access::ExecContext;
-use crate::bind::Names;
-use crate::catalog::sagas::no_saga;
-use crate::catalog::{BuiltinClass, Descriptor, virtual_table_by_oid};
+use sql_bind::bind::Names;
+use sql_catalog::catalog::sagas::no_saga;
+use sql_catalog::catalog::{BuiltinClass, Descriptor, virtual_table_by_oid};
+use sql_catalog::privilege::builtin::class_of;
+use sql_runtime::access::ExecContext;
+use sql_syntax::access::Targets;
+use sql_syntax::ddl::{RoutineKind, RoutineName};
+use sql_syntax::words::ObjectKind;
+use sql_types::quote::quote_identifier;
+use sql_types::registry::Registry;
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use crate::ddl::{builtin, language, names, routine, saga, tablespace};
-use crate::privilege::builtin::class_of;
-use crate::quote::quote_identifier;
-use crate::registry::Registry;
-use crate::syntax::access::Targets;
-use crate::syntax::ddl::{RoutineKind, RoutineName};
-use crate::words::ObjectKind;
-use crate::{Oid, Result, SqlError, SqlState};
 
 pub(super) fn all(targets: &Targets, cx: &ExecContext<'_>) -> Result<Vec<Descriptor>> {
     let catalog = cx.txn.catalog().snapshot();

@@ -2,15 +2,15 @@
 //! names it as its `parent`. It is valid when every partition has a valid part.
 
 use super::{NewIndex, add, current, generated_name};
-use crate::access::ExecContext;
-use crate::bind::{Names, bind_stored_expr};
-use crate::catalog::{Descriptor, IndexColumn, IndexDescriptor, IndexState, TableDescriptor};
 use crate::ddl::stored::stored_text;
 use crate::ddl::{change, check, exclusion, names, unique_key};
-use crate::pgcatalog::deparse;
-use crate::pgcatalog::expression::{self, StoredExprKind, Style};
-use crate::registry::Registry;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_bind::bind::{Names, bind_stored_expr};
+use sql_catalog::catalog::{Descriptor, IndexColumn, IndexDescriptor, IndexState, TableDescriptor};
+use sql_runtime::access::ExecContext;
+use sql_system::pgcatalog::deparse;
+use sql_system::pgcatalog::expression::{self, StoredExprKind, Style};
+use sql_types::registry::Registry;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 
 /// Reports 0A000 for a unique index that two partitions could have the same key of.

@@ -1,15 +1,15 @@
 //! REINDEX: the entries are rebuilt, in new storage.
 
 use super::{current, for_build, vector};
-use crate::access::{ExecContext, Steps};
-use crate::catalog::{Descriptor, IndexDescriptor, IndexState, TableDescriptor, schema_name};
 use crate::ddl::names::{self, parts};
 use crate::ddl::tablespace::assign;
 use crate::ddl::{change, online, rewrite, truncate};
-use crate::privilege::member::has_privileges_of;
-use crate::syntax::ddl::Reindexed;
-use crate::{Oid, Result, SqlError, SqlState};
 use futures::future::BoxFuture;
+use sql_catalog::catalog::{Descriptor, IndexDescriptor, IndexState, TableDescriptor, schema_name};
+use sql_catalog::privilege::member::has_privileges_of;
+use sql_runtime::access::{ExecContext, Steps};
+use sql_syntax::ddl::Reindexed;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 
 pub(in crate::ddl) async fn run(
@@ -191,7 +191,8 @@ fn named(what: Reindexed, name: &ObjectName, concurrently: bool, cx: &ExecContex
 /// The indexes of a schema or the database, whose owner need not own the tables in it.
 fn indexes_in(what: Reindexed, name: &ObjectName, cx: &ExecContext<'_>) -> Result<Vec<Oid>> {
     let catalog = cx.txn.catalog().snapshot();
-    let maintains_all = has_privileges_of(catalog, cx.info.role, crate::catalog::RoleDescriptor::MAINTAIN);
+    let maintains_all =
+        has_privileges_of(catalog, cx.info.role, sql_catalog::catalog::RoleDescriptor::MAINTAIN);
     let mut within: Vec<Oid> = match what {
         Reindexed::Schema => {
             let schema = names::schema_named(&parts(name)?.join("."), cx)?;

@@ -1,13 +1,14 @@
 //! `hnsw` and `ivfflat` indexes: pgvector's rules for them, and their build inside a transaction.
 
-use crate::access::ExecContext;
-use crate::catalog::{AccessMethod, CatalogSnapshot, TableDescriptor};
+use sql_catalog::catalog::{AccessMethod, CatalogSnapshot, TableDescriptor};
+use sql_plan::expr::{CallContext, EvalContext};
+use sql_runtime::access::ExecContext;
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use crate::ddl::rewrite::codec;
 use crate::ddl::storage_parameter::invalid;
-use crate::expr::{CallContext, EvalContext};
 use crate::jobs::vector_index;
-use crate::types::TypeRef;
-use crate::{Oid, Result, SqlError, SqlState};
 
 /// Fails for a type that such an index does not take, whatever its operator class.
 pub(super) fn check_type(method: AccessMethod, ty: TypeRef, catalog: &CatalogSnapshot) -> Result<()> {

@@ -1,12 +1,13 @@
 //! Whether an existing table can be the child of another: it has the parent's columns and checks already.
 
-use crate::access::ExecContext;
-use crate::bind::Names;
-use crate::catalog::{CheckConstraint, Column, TableDescriptor};
+use sql_bind::bind::Names;
+use sql_catalog::catalog::{CheckConstraint, Column, TableDescriptor};
+use sql_runtime::access::ExecContext;
+use sql_types::types::TypeRef;
+use sql_types::{Result, SqlError, SqlState};
+
 use crate::ddl::column::{not_null, require_same_generation};
 use crate::ddl::stored::spelling;
-use crate::types::TypeRef;
-use crate::{Result, SqlError, SqlState};
 
 /// Reports 42804 for a table that lacks something of a parent.
 pub(in crate::ddl) fn require_all_of(

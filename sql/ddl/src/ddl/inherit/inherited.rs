@@ -1,12 +1,13 @@
 //! The columns and checks that a new table gets from its parents, and how those of one name are merged.
 
+use sql_catalog::catalog::{CheckConstraint, Column, TableDescriptor};
+use sql_runtime::access::ExecContext;
+use sql_system::pgcatalog::type_storage;
+use sql_types::{Result, SqlError, SqlState};
+
 use super::fit::{is_same_type, mismatch, require_same_collation, type_shown};
-use crate::access::ExecContext;
-use crate::catalog::{CheckConstraint, Column, TableDescriptor};
 use crate::ddl::column::{Definition, handed_down, push, require_same_generation};
 use crate::ddl::stored::{for_children, spelling};
-use crate::pgcatalog::type_storage;
-use crate::{Result, SqlError, SqlState};
 
 /// The inherited columns as they were before the table said anything about them.
 pub(in crate::ddl) struct InheritedColumns {
@@ -144,7 +145,7 @@ fn require_alike(cx: &ExecContext<'_>, a: &Column, b: &Column, subject: &str) ->
 }
 
 fn require_same_storage(cx: &ExecContext<'_>, a: &Column, b: &Column, subject: &str) -> Result<()> {
-    let names = crate::bind::Names { catalog: cx.txn.catalog().snapshot(), session: cx.info };
+    let names = sql_bind::bind::Names { catalog: cx.txn.catalog().snapshot(), session: cx.info };
     let word =
         |column: &Column| match column.hints.storage.unwrap_or_else(|| type_storage(&names, column.ty.oid)) {
             'p' => "PLAIN",

@@ -2,18 +2,19 @@
 //!
 //! A partition stores rows as its table did: the same column numbers, row layouts, key and index numbers.
 
-use super::rows::has_strays;
-use crate::access::ExecContext;
-use crate::catalog::{
+use sql_catalog::catalog::{
     CatalogSnapshot, Column, Descriptor, ForeignKey, IndexDescriptor, Partition, PartitionBound,
     TableDescriptor, Trigger, stored_functions,
 };
+use sql_runtime::access::ExecContext;
+use sql_runtime::node::SqlNode;
+use sql_state::shared::backups::DataSnapshot;
+use sql_types::quote::quote_identifier;
+use sql_types::{Oid, Result};
+
+use super::rows::has_strays;
 use crate::ddl::names::made_up;
 use crate::ddl::table::fresh_storage;
-use crate::node::SqlNode;
-use crate::quote::quote_identifier;
-use crate::shared::backups::DataSnapshot;
-use crate::{Oid, Result};
 
 /// Makes the partitions of `whole` tables of their own in `catalog`, and returns what is new or changed there, each table
 /// before its indexes. The rows are still where `data_snapshot` has them, in the storage of `whole`.

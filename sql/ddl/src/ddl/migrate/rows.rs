@@ -1,14 +1,15 @@
 //! The keys of an unmigrated table, each under the storage of its partition. Nothing else in them changes.
 
-use crate::access::ExecContext;
-use crate::catalog::{CatalogSnapshot, TableDescriptor, storage_of};
 use crate::ddl::fill::Filler;
-use crate::expr::{CallContext, EvalContext};
-use crate::shared::backups::DataSnapshot;
-use crate::table::{IndexCodec, IndexSource, Partitions, TableCodec, layout_columns};
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError, txn_error};
 use rustc_hash::FxHashMap;
+use sql_catalog::catalog::{CatalogSnapshot, TableDescriptor, storage_of};
+use sql_catalog::txn_error;
+use sql_plan::expr::{CallContext, EvalContext};
+use sql_plan::table::{IndexCodec, IndexSource, Partitions, TableCodec, layout_columns};
+use sql_runtime::access::ExecContext;
+use sql_state::shared::backups::DataSnapshot;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError};
 use std::time::{Duration, Instant};
 use txn::{KvBlock, ReadView};
 

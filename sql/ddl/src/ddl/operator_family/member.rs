@@ -1,15 +1,18 @@
 //! The operators and support functions of an operator family.
 
+use sql_catalog::catalog::{
+    AccessMethod, CatalogSnapshot, Descriptor, FamilyMember, OperatorFamilyDescriptor,
+};
+use sql_runtime::access::ExecContext;
+use sql_syntax::ddl::{ClassItem, MemberSlot, OperatorName, RoutineName};
+use sql_syntax::words::MemberKind;
+use sql_types::registry::Registry;
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::{invalid, type_shown};
-use crate::access::ExecContext;
-use crate::catalog::{AccessMethod, CatalogSnapshot, Descriptor, FamilyMember, OperatorFamilyDescriptor};
 use crate::ddl::binding::resolve_type;
 use crate::ddl::names::display;
 use crate::ddl::{builtin, change, dependency, function, operator};
-use crate::registry::Registry;
-use crate::syntax::ddl::{ClassItem, MemberSlot, OperatorName, RoutineName};
-use crate::words::MemberKind;
-use crate::{Oid, Result, SqlError, SqlState};
 
 /// Adds the items of CREATE OPERATOR CLASS, or of ALTER OPERATOR FAMILY.
 pub(super) async fn add(

@@ -1,19 +1,19 @@
 //! ATTACH and DETACH PARTITION. No row moves, and users of the other partitions are not blocked.
 
 use super::{bound, default_of, invalid, keys, narrow_default, reject_lifetime, require_belonging};
-use crate::access::ExecContext;
-use crate::bind::bind_stored_expr;
-use crate::catalog::{CheckConstraint, Descriptor, Partition, PartitionBound, TableDescriptor};
 use crate::ddl::column::identity;
 use crate::ddl::constraint::has_constraint;
 use crate::ddl::names::{find, made_up, no_relation};
 use crate::ddl::partition_tree::{self, unfit};
 use crate::ddl::stored::spelling;
 use crate::ddl::{change, index, inherit};
-use crate::pgcatalog::expression::columns_read;
-use crate::pgcatalog::partition::partition_constraint_text;
-use crate::syntax::ddl::{Detaching, ForValues};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_bind::bind::bind_stored_expr;
+use sql_catalog::catalog::{CheckConstraint, Descriptor, Partition, PartitionBound, TableDescriptor};
+use sql_runtime::access::ExecContext;
+use sql_syntax::ddl::{Detaching, ForValues};
+use sql_system::pgcatalog::expression::columns_read;
+use sql_system::pgcatalog::partition::partition_constraint_text;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 use txn::TableMode;
 

@@ -1,21 +1,21 @@
 //! FOR VALUES: the bounds of a new partition, and whether there is room for them.
 
 use super::invalid;
-use crate::access::ExecContext;
-use crate::bind::Names;
-use crate::catalog::{IndexColumn, PartitionBound, PartitionStrategy, RangeEdge, TableDescriptor};
 use crate::ddl::binding::{ExprSite, bind_text, check_place};
 use crate::ddl::column::neutral_text;
 use crate::ddl::names::fold;
 use crate::ddl::partition_tree::rejected;
 use crate::ddl::stored::{granted_text, spelling};
-use crate::expr::{EvalContext, compile};
-use crate::pgcatalog::partition::range_end;
-use crate::syntax::ddl::{BoundValues, ForValues, Placed};
-use crate::table::{Bounds, KeyRange, Partitions};
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState};
 use rustc_hash::FxHashSet;
+use sql_bind::bind::Names;
+use sql_catalog::catalog::{IndexColumn, PartitionBound, PartitionStrategy, RangeEdge, TableDescriptor};
+use sql_plan::expr::{EvalContext, compile};
+use sql_plan::table::{Bounds, KeyRange, Partitions};
+use sql_runtime::access::ExecContext;
+use sql_syntax::ddl::{BoundValues, ForValues, Placed};
+use sql_system::pgcatalog::partition::range_end;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::Expr;
 use std::collections::BTreeMap;
 

@@ -1,12 +1,6 @@
 //! PARTITION BY: the columns and expressions that determine a row's partition.
 
 use super::invalid;
-use crate::access::ExecContext;
-use crate::bind::{Names, bind_stored_expr, output_type, system_column_number, time_literal};
-use crate::catalog::{
-    AccessMethod, CatalogSnapshot, IndexColumn, OperatorFamilyDescriptor, PartitionKey, PartitionStrategy,
-    TableDescriptor,
-};
 use crate::ddl::binding::{self, ExprSite, check_place};
 use crate::ddl::index::not_accepted;
 use crate::ddl::names::{fold, parts};
@@ -14,16 +8,22 @@ use crate::ddl::operator_family;
 use crate::ddl::partition_tree::rejected;
 use crate::ddl::stored::{StoredText, granted_text};
 use crate::ddl::volatility::stored_may_change;
-use crate::functions::is_hashable;
-use crate::ir::rewrite;
-use crate::pgcatalog::expression::columns_read;
-use crate::pgcatalog::{class_for, class_of};
-use crate::registry::Registry;
-use crate::syntax::ddl::{KeyElement, PartitionBy};
-use crate::table::storable;
-use crate::types::{TypeRef, format_type};
-use crate::words::FamilyKind;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_bind::bind::{Names, bind_stored_expr, output_type, system_column_number, time_literal};
+use sql_catalog::catalog::{
+    AccessMethod, CatalogSnapshot, IndexColumn, OperatorFamilyDescriptor, PartitionKey, PartitionStrategy,
+    TableDescriptor,
+};
+use sql_catalog::ir::rewrite;
+use sql_functions::is_hashable;
+use sql_plan::table::storable;
+use sql_runtime::access::ExecContext;
+use sql_syntax::ddl::{KeyElement, PartitionBy};
+use sql_syntax::words::FamilyKind;
+use sql_system::pgcatalog::expression::columns_read;
+use sql_system::pgcatalog::{class_for, class_of};
+use sql_types::registry::Registry;
+use sql_types::types::{TypeRef, format_type};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Expr, Ident, Value, ValueWithSpan};
 
 /// PostgreSQL's limit of columns in a key.
@@ -86,7 +86,7 @@ fn key_part(
     cx.txn
         .catalog()
         .snapshot()
-        .reject_inexact("a partition key", crate::types::TypeRef { collation, ..base })?;
+        .reject_inexact("a partition key", sql_types::types::TypeRef { collation, ..base })?;
     match strategy {
         PartitionStrategy::Range if cx.txn.catalog().snapshot().sort_collation(collation).is_some() => {
             Err(SqlError::not_built("ranges of texts that are sorted by a linguistic collation")

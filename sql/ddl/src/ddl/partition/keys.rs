@@ -1,9 +1,10 @@
 //! What a partition has of its partitioned table beside columns and checks: indexes, unique keys, foreign keys and row
 //! triggers.
 
-use crate::access::ExecContext;
+use sql_runtime::access::ExecContext;
+use sql_types::{Oid, Result};
+
 use crate::ddl::{foreign_key, index, trigger};
-use crate::{Oid, Result};
 
 /// How a table has become a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

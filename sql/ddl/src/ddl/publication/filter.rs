@@ -1,13 +1,14 @@
 //! A row filter runs in a slot's reader, long after the commit. So it may use only what is built in and immutable.
 
-use crate::access::ExecContext;
-use crate::bind::may_change;
-use crate::catalog::TableDescriptor;
+use sql_bind::bind::may_change;
+use sql_catalog::catalog::TableDescriptor;
+use sql_catalog::ir::{CastKind, Expr, ExprKind};
+use sql_runtime::access::ExecContext;
+use sql_types::registry::extension;
+use sql_types::{Oid, Result, SqlError, SqlState, types};
+
 use crate::ddl::binding::{ExprSite, check_place};
 use crate::ddl::stored::{StoredText, stored_text};
-use crate::ir::{CastKind, Expr, ExprKind};
-use crate::registry::extension;
-use crate::{Oid, Result, SqlError, SqlState, types};
 
 /// Checks a row filter, and returns the text to store.
 pub(super) fn stored(

@@ -1,18 +1,18 @@
 //! The tables and schemas of a publication. As in PostgreSQL, a change of them blocks neither readers nor writers.
 
 use super::{filter, has_schema, syntax_error};
-use crate::access::ExecContext;
-use crate::bind::system_column_name;
-use crate::catalog::sagas::SAGA_SCHEMA;
-use crate::catalog::{
-    Descriptor, Persistence, PublicationDescriptor, PublicationMember, TableDescriptor, schema_name,
-};
 use crate::ddl::names::{self, fold};
 use crate::ddl::storage_parameter::invalid;
 use crate::ddl::{change, dependency, drop, partition_tree, role};
-use crate::ir::TABLE_OID;
-use crate::syntax::ddl::{PublicationChange, PublicationObjects, PublicationTable};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_bind::bind::system_column_name;
+use sql_catalog::catalog::sagas::SAGA_SCHEMA;
+use sql_catalog::catalog::{
+    Descriptor, Persistence, PublicationDescriptor, PublicationMember, TableDescriptor, schema_name,
+};
+use sql_catalog::ir::TABLE_OID;
+use sql_runtime::access::ExecContext;
+use sql_syntax::ddl::{PublicationChange, PublicationObjects, PublicationTable};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::Ident;
 use std::sync::Arc;
 

@@ -1,18 +1,19 @@
 //! What a table of the backup needs and does not bring along: the object of the same name here, if it can represent it.
 
-use super::oids::Renumbering;
-use crate::bind::Names;
-use crate::catalog::{
+use sql_bind::bind::Names;
+use sql_catalog::catalog::{
     CatalogSnapshot, Descriptor, FunctionDescriptor, OperatorDescriptor, TextSearchKind, TypeDefinition,
     UserCast, schema_name,
 };
-use crate::info::SessionInfo;
-use crate::oid::derived;
-use crate::privilege::Object;
-use crate::privilege::member::is_superuser;
-use crate::registry::{RangeRow, extension};
-use crate::types::TypeRef;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::privilege::Object;
+use sql_catalog::privilege::member::is_superuser;
+use sql_state::info::SessionInfo;
+use sql_types::oid::derived;
+use sql_types::registry::{RangeRow, extension};
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result, SqlError, SqlState};
+
+use super::oids::Renumbering;
 
 pub(super) struct Counterparts<'c> {
     pub(super) then: &'c CatalogSnapshot,

@@ -5,16 +5,16 @@ use super::roles::Roles;
 use super::rows::{Translation, has_user_types};
 use super::source::RestoreSource;
 use super::{stream, tablespaces};
-use crate::access::ExecContext;
-use crate::access::large_object::store::{LargeObject, spans as large_objects};
-use crate::catalog::feature::LARGE_OBJECTS_FEATURE;
-use crate::catalog::sagas::SAGA_SCHEMA;
-use crate::catalog::{CatalogSnapshot, DatabaseDescriptor, Descriptor, TableDescriptor};
 use crate::ddl::duplicate::{add_elsewhere, copy_span, count_from, empty_catalog, lasting};
 use crate::ddl::fill::Filler;
 use crate::ddl::tablespace::regions;
 use crate::ddl::{change, table};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::catalog::feature::LARGE_OBJECTS_FEATURE;
+use sql_catalog::catalog::sagas::SAGA_SCHEMA;
+use sql_catalog::catalog::{CatalogSnapshot, DatabaseDescriptor, Descriptor, TableDescriptor};
+use sql_runtime::access::ExecContext;
+use sql_runtime::access::large_object::store::{LargeObject, spans as large_objects};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use storage::engine::Span;
 use txn::KvBlock;
 
@@ -100,7 +100,7 @@ async fn add_database(
     let mut new = Descriptor::Database(DatabaseDescriptor {
         oid,
         name: name.to_owned(),
-        capture: crate::catalog::Capture::Off,
+        capture: sql_catalog::catalog::Capture::Off,
         ..old.clone()
     });
     oids.apply(&mut new);

@@ -1,15 +1,15 @@
 //! Every place where a descriptor has the OID of an object or of one of its own parts. Those of roles and tablespaces are in
 //! `roles` and `tablespaces`.
 
-use crate::Oid;
-use crate::catalog::stored_text::FUNCTION_OID_PREFIX;
-use crate::catalog::{
+use sql_catalog::catalog::stored_text::FUNCTION_OID_PREFIX;
+use sql_catalog::catalog::{
     Bindings, CheckConstraint, Column, DatabaseDescriptor, Descriptor, FunctionDescriptor, IndexColumn,
     IndexDescriptor, StoredQuery, StoredRowType, TableDescriptor, Trigger, TypeDefinition, TypeDescriptor,
     UserCastMethod, literal_key, role_key, role_of_key,
 };
-use crate::oid::derived;
-use crate::types::TypeRef;
+use sql_types::Oid;
+use sql_types::oid::derived;
+use sql_types::types::TypeRef;
 use std::collections::{BTreeSet, HashMap};
 
 /// OIDs of the backup that are other ones here.

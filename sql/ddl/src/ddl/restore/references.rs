@@ -1,13 +1,14 @@
 //! Foreign keys from a restored table to an existing one: found by names, and checked against the current rows.
 
+use sql_catalog::catalog::{CatalogSnapshot, Descriptor, ForeignKey, TableDescriptor, schema_name};
+use sql_runtime::access::ExecContext;
+use sql_types::quote::quote_identifier;
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::notice;
-use crate::access::ExecContext;
-use crate::catalog::{CatalogSnapshot, Descriptor, ForeignKey, TableDescriptor, schema_name};
 use crate::ddl::foreign_key::partitioned::{rewrite_descriptors, spread, validate_all};
 use crate::ddl::foreign_key::{reject_other_types, unique_index};
 use crate::ddl::{change, index};
-use crate::quote::quote_identifier;
-use crate::{Oid, Result, SqlError, SqlState};
 
 /// Adds a key of the backup to `table` and its partitions: as NOT VALID if a row breaks it, not at all if it has nothing to refer to.
 pub(super) async fn add(

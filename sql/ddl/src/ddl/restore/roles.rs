@@ -5,10 +5,10 @@
 
 use super::notice;
 use super::oids::map_role_literals;
-use crate::access::ExecContext;
-use crate::catalog::{AclItem, CatalogSnapshot, Column, DefaultAcl, Descriptor, TableDescriptor};
 use crate::ddl::owner::rename_in;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::catalog::{AclItem, CatalogSnapshot, Column, DefaultAcl, Descriptor, TableDescriptor};
+use sql_runtime::access::ExecContext;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

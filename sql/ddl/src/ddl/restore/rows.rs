@@ -4,18 +4,19 @@
 
 use super::oids::Renumbering;
 use super::source::RestoreSource;
-use crate::access::ExecContext;
-use crate::catalog::keys::out_of_line_prefix;
-use crate::catalog::{CatalogSnapshot, TableDescriptor};
 use crate::ddl::duplicate::copy_rows;
 use crate::ddl::fill::Filler;
 use crate::ddl::migrate::partition_of;
 use crate::ddl::rewrite::{filled_indexes, write_row};
-use crate::expr::{CallContext, DomainRules, EvalContext};
-use crate::shared::backups::SnapshotScan;
-use crate::table::{Partitions, TableCodec};
-use crate::types::{ArrayValue, Datum, TypeLookup, TypeRef};
-use crate::{Oid, Result, SqlError, txn_error};
+use sql_catalog::catalog::keys::out_of_line_prefix;
+use sql_catalog::catalog::{CatalogSnapshot, TableDescriptor};
+use sql_catalog::txn_error;
+use sql_plan::expr::{CallContext, DomainRules, EvalContext};
+use sql_plan::table::{Partitions, TableCodec};
+use sql_runtime::access::ExecContext;
+use sql_state::shared::backups::SnapshotScan;
+use sql_types::types::{ArrayValue, Datum, TypeLookup, TypeRef};
+use sql_types::{Oid, Result, SqlError};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;

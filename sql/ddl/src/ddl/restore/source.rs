@@ -3,21 +3,21 @@
 //! No record has a feature that this build does not know: the files of a backup name theirs, and are rejected for them.
 
 use super::notice;
-use crate::access::ExecContext;
-use crate::access::large_object::store::spans as large_objects;
-use crate::catalog::store::{
-    catalog_span, counters_span, decode, descriptors_span, sequence_key, sequences_span,
-};
-use crate::catalog::{CatalogSnapshot, Descriptor, SequenceDescriptor, TableDescriptor, storage_of};
 use crate::ddl::duplicate::lasting;
 use crate::ddl::migrate::separate;
 use crate::ddl::names::no_database;
-use crate::shared::SequenceState;
-use crate::shared::backup_values::ts_of;
-use crate::shared::backups::{BackupSnapshot, Backups, DataSnapshot, DatabaseScope, RestoreTarget};
-use crate::syntax::backup::{Restore, Restored};
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::catalog::store::{
+    catalog_span, counters_span, decode, descriptors_span, sequence_key, sequences_span,
+};
+use sql_catalog::catalog::{CatalogSnapshot, Descriptor, SequenceDescriptor, TableDescriptor, storage_of};
+use sql_runtime::access::ExecContext;
+use sql_runtime::access::large_object::store::spans as large_objects;
+use sql_state::shared::SequenceState;
+use sql_state::shared::backup_values::ts_of;
+use sql_state::shared::backups::{BackupSnapshot, Backups, DataSnapshot, DatabaseScope, RestoreTarget};
+use sql_syntax::backup::{Restore, Restored};
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::collections::{HashMap, HashSet};
 use storage::engine::Span;
 use storage::key::prefix_span;

@@ -4,14 +4,15 @@
 //! table's new storage, whose ranges split and move as it grows. Nobody reads it before the statement commits its descriptor. If
 //! that never happens, the collector finds the storage by its record as unfinished, which that commit removes.
 
-use crate::access::ExecContext;
-use crate::catalog::store::unfinished_key;
-use crate::catalog::{CatalogSnapshot, TableDescriptor, storage_of};
 use crate::ddl::duplicate::{prefixes_of, require_formats};
-use crate::node::SqlNode;
-use crate::shared::backups::DataSnapshot;
-use crate::{Result, txn_error};
 use cluster::placement::DEFAULT_REPLICAS;
+use sql_catalog::catalog::store::unfinished_key;
+use sql_catalog::catalog::{CatalogSnapshot, TableDescriptor, storage_of};
+use sql_catalog::txn_error;
+use sql_runtime::access::ExecContext;
+use sql_runtime::node::SqlNode;
+use sql_state::shared::backups::DataSnapshot;
+use sql_types::Result;
 use txn::{Key, KvBlock, TxnOptions};
 
 const BATCH_BYTES: usize = 1 << 20;

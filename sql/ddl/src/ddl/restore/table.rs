@@ -7,15 +7,15 @@ use super::roles::Roles;
 use super::rows::{Translation, has_user_types};
 use super::source::RestoreSource;
 use super::{notice, references, tablespaces, texts};
-use crate::access::ExecContext;
-use crate::catalog::{CatalogSnapshot, Descriptor, IndexDescriptor, TableDescriptor, schema_name};
 use crate::ddl::duplicate::{count_from, lasting};
 use crate::ddl::table::fresh_storage;
 use crate::ddl::tablespace::regions;
 use crate::ddl::{change, index, names};
-use crate::syntax::backup::TableName;
-use crate::types::TypeRef;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::catalog::{CatalogSnapshot, Descriptor, IndexDescriptor, TableDescriptor, schema_name};
+use sql_runtime::access::ExecContext;
+use sql_syntax::backup::TableName;
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::collections::BTreeSet;
 
 pub(super) async fn restore(

@@ -2,10 +2,11 @@
 //!
 //! A missing one is an error: the rows would otherwise be stored in regions that their owner has excluded.
 
-use crate::access::ExecContext;
-use crate::catalog::{CatalogSnapshot, Descriptor};
+use sql_catalog::catalog::{CatalogSnapshot, Descriptor};
+use sql_runtime::access::ExecContext;
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use crate::ddl::change;
-use crate::{Oid, Result, SqlError, SqlState};
 
 /// Gives an object of the backup the OID that its tablespace has here.
 pub(super) async fn follow(

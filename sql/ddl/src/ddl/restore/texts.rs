@@ -2,11 +2,11 @@
 
 use super::counterpart::WHOLE_DATABASE;
 use super::oids::Renumbering;
-use crate::bind::{bind_policy, bind_stored_expr, bind_stored_shown, bind_trigger_condition};
-use crate::catalog::{CatalogSnapshot, Column, StoredRelation, TableDescriptor};
-use crate::info::SessionInfo;
-use crate::oid::derived;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_bind::bind::{bind_policy, bind_stored_expr, bind_stored_shown, bind_trigger_condition};
+use sql_catalog::catalog::{CatalogSnapshot, Column, StoredRelation, TableDescriptor};
+use sql_state::info::SessionInfo;
+use sql_types::oid::derived;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::collections::BTreeSet;
 
 /// Fails for an expression that was bound then and is not here.

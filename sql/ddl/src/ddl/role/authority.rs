@@ -4,13 +4,13 @@
 //! which its holder has the ADMIN option, and the holder cannot pass on an attribute that it lacks.
 
 use super::{denied, reject_superuser};
-use crate::access::ExecContext;
-use crate::catalog::RoleDescriptor;
-use crate::privilege::member::is_admin;
-use crate::settings::find;
-use crate::syntax::access::RoleOption;
-use crate::{Result, SqlError};
+use sql_catalog::catalog::RoleDescriptor;
+use sql_catalog::privilege::member::is_admin;
+use sql_catalog::settings::find;
+use sql_runtime::access::ExecContext;
+use sql_syntax::access::RoleOption;
 use sql_types::version::PostgresVersion;
+use sql_types::{Result, SqlError};
 
 /// Whether the rules of PostgreSQL 18 apply. Any role can select an earlier version for its session, so the server's default
 /// counts too.

@@ -5,14 +5,14 @@
 
 use super::authority::{has_role_administrators, may_change_members};
 use super::{by_oid, denied, find, reject_superuser, resolve};
-use crate::access::ExecContext;
-use crate::catalog::{Descriptor, Membership, RoleDescriptor, is_newer_role};
 use crate::ddl::change;
-use crate::privilege::grantor::{RoleGrant, best_admin, role_grants, valid_grantors};
-use crate::privilege::member::{self, DATABASE_OWNER, MembershipKind};
-use crate::settings::split_identifiers;
-use crate::syntax::access::{MembershipChange, MembershipOptions, RoleName};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::catalog::{Descriptor, Membership, RoleDescriptor, is_newer_role};
+use sql_catalog::privilege::grantor::{RoleGrant, best_admin, role_grants, valid_grantors};
+use sql_catalog::privilege::member::{self, DATABASE_OWNER, MembershipKind};
+use sql_catalog::settings::split_identifiers;
+use sql_runtime::access::ExecContext;
+use sql_syntax::access::{MembershipChange, MembershipOptions, RoleName};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::collections::BTreeSet;
 
 /// GRANT role TO member, REVOKE role FROM member.

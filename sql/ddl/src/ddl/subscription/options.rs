@@ -1,10 +1,10 @@
 //! The parameters and the publication lists of CREATE and ALTER SUBSCRIPTION.
 
 use super::wrong_state;
-use crate::catalog::{MAX_NAME_LENGTH, SubscriptionDescriptor, SubscriptionOptions};
-use crate::syntax::ddl::{Parameters, PublicationsChange};
-use crate::types::money::lsn_in;
-use crate::{Result, SqlError, SqlState};
+use sql_catalog::catalog::{MAX_NAME_LENGTH, SubscriptionDescriptor, SubscriptionOptions};
+use sql_syntax::ddl::{Parameters, PublicationsChange};
+use sql_types::types::money::lsn_in;
+use sql_types::{Result, SqlError, SqlState};
 use txn::Lsn;
 
 /// Each worker has a connection to the publisher, and a chunk of rows in memory.

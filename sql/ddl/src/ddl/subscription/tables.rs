@@ -1,12 +1,12 @@
 //! Makes a subscription's list of tables equal to that of its publications.
 
-use crate::access::ExecContext;
-use crate::access::subscription::Publisher;
-use crate::access::subscription::progress::{self, TableProgress, TableState};
-use crate::catalog::SubscriptionDescriptor;
-use crate::node::ConnectionMode;
-use crate::syntax::ddl::Parameters;
-use crate::{Result, SqlError, SqlState};
+use sql_catalog::catalog::SubscriptionDescriptor;
+use sql_runtime::access::ExecContext;
+use sql_runtime::access::subscription::Publisher;
+use sql_runtime::access::subscription::progress::{self, TableProgress, TableState};
+use sql_runtime::node::ConnectionMode;
+use sql_syntax::ddl::Parameters;
+use sql_types::{Result, SqlError, SqlState};
 use std::collections::BTreeMap;
 
 /// Returns the connection that it has opened.

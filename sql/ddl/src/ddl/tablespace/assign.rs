@@ -4,16 +4,16 @@
 //! moves with that database or table.
 
 use super::options::check_table;
-use crate::access::ExecContext;
-use crate::catalog::sagas::SAGA_SCHEMA;
-use crate::catalog::{
+use crate::ddl::{change, index};
+use sql_catalog::catalog::sagas::SAGA_SCHEMA;
+use sql_catalog::catalog::{
     Descriptor, IndexDescriptor, Persistence, TableDescriptor, TablespaceDescriptor, no_tablespace,
 };
-use crate::ddl::{change, index};
-use crate::privilege::Object;
-use crate::syntax::tablespace::{marker, of_key};
-use crate::words::Privileges;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::privilege::Object;
+use sql_runtime::access::ExecContext;
+use sql_syntax::tablespace::{marker, of_key};
+use sql_syntax::words::Privileges;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::TableConstraint;
 
 /// Gives a new table the tablespace that is named, or else that of its partitioned table, or else `default_tablespace`.

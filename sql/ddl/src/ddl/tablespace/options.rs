@@ -1,12 +1,13 @@
 //! Checks the options of tablespaces, and the `replicas` of tables. Every error is 22023.
 
-use crate::catalog::placement::{
+use crate::ddl::storage_parameter::{check_values, invalid};
+use cluster::members::Locality;
+use sql_catalog::catalog::placement::{
     self, MIN_TO_SURVIVE_REGION, REGIONS, REPLICAS, STRICT, SURVIVE, are_enough,
 };
-use crate::catalog::{CatalogSnapshot, TableDescriptor};
-use crate::ddl::storage_parameter::{check_values, invalid};
-use crate::{Result, SqlError, settings};
-use cluster::members::Locality;
+use sql_catalog::catalog::{CatalogSnapshot, TableDescriptor};
+use sql_catalog::settings;
+use sql_types::{Result, SqlError};
 use txn::placement::{Replicas, Survive};
 
 /// PostgreSQL's own options, which are stored and shown.

@@ -1,10 +1,11 @@
 //! Brings new storage to the regions of its tablespace before a row is written there.
 
-use crate::access::ExecContext;
-use crate::catalog::keys::index_prefixes;
-use crate::catalog::placement::PlacedStorage;
-use crate::catalog::{CatalogSnapshot, Descriptor, IndexDescriptor, TableDescriptor};
-use crate::{Oid, Result, SqlError, SqlState, txn_error};
+use sql_catalog::catalog::keys::index_prefixes;
+use sql_catalog::catalog::placement::PlacedStorage;
+use sql_catalog::catalog::{CatalogSnapshot, Descriptor, IndexDescriptor, TableDescriptor};
+use sql_catalog::txn_error;
+use sql_runtime::access::ExecContext;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::collections::{BTreeMap, BTreeSet};
 use storage::engine::Span;
 use storage::key::prefix_span;

@@ -1,9 +1,9 @@
 //! The options of the templates `simple`, `snowball` and `unaccent`. Where PostgreSQL reads a file of the server, the name has
 //! to be that of a file which it ships.
 
-use crate::catalog::{CatalogSnapshot, TextSearchKind, builtin};
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::catalog::{CatalogSnapshot, TextSearchKind, builtin};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
 
 fn invalid(message: String) -> SqlError {
     SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)

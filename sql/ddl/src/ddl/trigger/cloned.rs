@@ -1,16 +1,17 @@
 //! Row triggers of partitioned tables: each partition has a copy, which names the trigger above as its `parent` and
 //! is replaced, renamed, switched and dropped with it.
 
-use crate::access::ExecContext;
-use crate::bind::Names;
-use crate::catalog::{CatalogSnapshot, Descriptor, TableDescriptor, Trigger};
 use crate::ddl::dependency::{Object, describe};
 use crate::ddl::index::current;
 use crate::ddl::names::fold;
 use crate::ddl::{change, foreign_key};
-use crate::syntax::ddl::Triggers;
-use crate::words::{Fires, Privileges};
-use crate::{Oid, Result, SqlError, SqlState, privilege};
+use sql_bind::bind::Names;
+use sql_catalog::catalog::{CatalogSnapshot, Descriptor, TableDescriptor, Trigger};
+use sql_catalog::privilege;
+use sql_runtime::access::ExecContext;
+use sql_syntax::ddl::Triggers;
+use sql_syntax::words::{Fires, Privileges};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Ident, ObjectName};
 
 fn shows_rows_with_tables(trigger: &Trigger) -> bool {

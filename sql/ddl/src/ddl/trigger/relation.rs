@@ -1,13 +1,13 @@
 //! Which kinds of relation accept which triggers. A view is represented as a table here.
 
-use crate::access::ExecContext;
-use crate::catalog::{CatalogSnapshot, Descriptor, TableDescriptor};
 use crate::ddl::dependency::kind_word;
 use crate::ddl::names::{find, fold, no_relation};
-use crate::privilege::Object;
-use crate::syntax::ddl::CreateTrigger;
-use crate::words::{Privileges, TriggerEvent, TriggerTiming};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::catalog::{CatalogSnapshot, Descriptor, TableDescriptor};
+use sql_catalog::privilege::Object;
+use sql_runtime::access::ExecContext;
+use sql_syntax::ddl::CreateTrigger;
+use sql_syntax::words::{Privileges, TriggerEvent, TriggerTiming};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 
 /// The table or view of that name.

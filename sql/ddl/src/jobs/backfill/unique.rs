@@ -11,9 +11,10 @@
 
 use super::super::build::{begin, table_of};
 use super::{BLOCK, Filler, behind};
-use crate::access::AscendingSearch;
-use crate::shared::JobRecord;
-use crate::{Result, txn_error};
+use sql_catalog::txn_error;
+use sql_runtime::access::AscendingSearch;
+use sql_state::shared::JobRecord;
+use sql_types::Result;
 use std::time::Duration;
 use txn::{Key, ReadView, Run, RunWrite, TableMode, Transaction, WaitPolicy};
 

@@ -6,13 +6,13 @@
 use super::group::Groups;
 use super::join::Join;
 use super::{Finding, Found, Row, Search, Stage};
-use crate::expr::Compiled;
-use crate::plan::cost::ROW;
-use crate::plan::{CallOrder, GroupPlan, NestedQuery, NestedSubPlan, compare_keys, row_key};
 use crate::row::select::row_count;
-use crate::types::Datum;
-use crate::{Oid, Result};
 use rustc_hash::FxHashSet;
+use sql_plan::expr::Compiled;
+use sql_plan::plan::cost::ROW;
+use sql_plan::plan::{CallOrder, GroupPlan, NestedQuery, NestedSubPlan, compare_keys, row_key};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result};
 
 /// A query between two calls.
 pub(super) struct Run<'p> {

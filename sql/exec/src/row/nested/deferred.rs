@@ -3,14 +3,14 @@
 
 use super::scan::{Tuple, stored_tuple};
 use super::{Found, MAX_BYTES, Row, Search};
-use crate::access::out_of_line::{ValueSource, decode_without};
-use crate::plan::{NestedQuery, NestedSource, NestedTable, TableRead};
-use crate::resources::bytes_of;
 use crate::row::select::decode_and_test;
-use crate::table::is_out_of_line;
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError};
 use smallvec::SmallVec;
+use sql_plan::plan::{NestedQuery, NestedSource, NestedTable, TableRead};
+use sql_plan::table::is_out_of_line;
+use sql_runtime::access::out_of_line::{ValueSource, decode_without};
+use sql_runtime::resources::bytes_of;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError};
 use txn::KvBlock;
 
 /// Copying a row only pays if it is dropped later. So wide rows are deferred once more than `MIN_READ` have been read, and while

@@ -3,11 +3,11 @@
 use super::join::{Output, clear, put};
 use super::scan::Tuple;
 use super::{Found, Row, Search};
-use crate::SqlError;
-use crate::plan::cost::ROW;
-use crate::plan::{HashJoin, JoinStep};
 use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
+use sql_plan::plan::cost::ROW;
+use sql_plan::plan::{HashJoin, JoinStep};
+use sql_types::SqlError;
 use std::collections::VecDeque;
 
 /// One run of such a step.

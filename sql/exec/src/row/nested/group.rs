@@ -1,15 +1,15 @@
 //! Groups and their aggregates. They take the joined rows as these come, so only what the groups retain counts as memory.
 
 use super::{Found, Row, Search, Stage};
-use crate::expr::{CallContext, EvalContext};
-use crate::functions::{self, AggregateState};
-use crate::plan::cost::ROW;
-use crate::plan::{GroupCall, GroupPlan, NestedQuery, compare_keys, row_key};
-use crate::resources::bytes_of;
-use crate::types::Datum;
-use crate::{Result, SqlError};
 use rustc_hash::{FxHashMap, FxHashSet};
 use smallvec::SmallVec;
+use sql_functions::AggregateState;
+use sql_plan::expr::{CallContext, EvalContext};
+use sql_plan::plan::cost::ROW;
+use sql_plan::plan::{GroupCall, GroupPlan, NestedQuery, compare_keys, row_key};
+use sql_runtime::resources::bytes_of;
+use sql_types::types::Datum;
+use sql_types::{Result, SqlError};
 
 /// The growth of the groups is counted as memory in steps of this size.
 const COUNTED_BYTES: usize = 64 << 10;
@@ -174,7 +174,7 @@ impl<'p> Groups<'p> {
 impl Group {
     fn new(calls: &[GroupCall], first: Vec<Datum>, set: usize, keys: Vec<Datum>) -> Result<Group> {
         let state = |call: &GroupCall| {
-            let kernel = functions::aggregate(call.function);
+            let kernel = sql_functions::aggregate(call.function);
             let kernel = kernel.ok_or_else(|| SqlError::internal("an aggregate without a kernel"))?;
             Ok(GroupState { state: kernel.start(), sorted: vec![], seen: FxHashSet::default() })
         };

@@ -4,11 +4,11 @@
 use super::join::put;
 use super::scan::{Scan, Tuple};
 use super::{Found, Row, Search};
-use crate::expr::Compiled;
-use crate::plan::cost::ROW;
-use crate::plan::{HashJoin, JoinStep, hash_key};
-use crate::{Oid, Result};
 use rustc_hash::FxHashMap;
+use sql_plan::expr::Compiled;
+use sql_plan::plan::cost::ROW;
+use sql_plan::plan::{HashJoin, JoinStep, hash_key};
+use sql_types::{Oid, Result};
 use std::sync::Arc;
 
 type Buckets = FxHashMap<Vec<u8>, Arc<Vec<Tuple>>>;

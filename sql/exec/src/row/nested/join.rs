@@ -5,11 +5,11 @@ use super::full_join::FullJoin;
 use super::group::Groups;
 use super::scan::{Scan, Tuple};
 use super::{Found, Row, Search, Stage};
-use crate::expr::Compiled;
-use crate::plan::cost::ROW;
-use crate::plan::{JoinStep, NestedQuery, NestedTable, StepKind};
-use crate::resources::blocking_task::yield_on_network_thread;
-use crate::types::Datum;
+use sql_plan::expr::Compiled;
+use sql_plan::plan::cost::ROW;
+use sql_plan::plan::{JoinStep, NestedQuery, NestedTable, StepKind};
+use sql_runtime::resources::blocking_task::yield_on_network_thread;
+use sql_types::types::Datum;
 use std::collections::VecDeque;
 use std::time::Instant;
 

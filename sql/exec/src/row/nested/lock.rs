@@ -6,13 +6,13 @@
 use super::join::{clear, put};
 use super::scan::{set_writer, stored_tuple};
 use super::{Found, Row, Search, Stop};
-use crate::SqlError;
-use crate::access::child_tables;
-use crate::access::lock::{Taken, prefetch_selected, prefetch_window, take_selected};
-use crate::ir::{ROW_KEY, RowLock, TABLE_OID};
-use crate::plan::{NestedQuery, NestedSource, NestedTable, StepKind};
-use crate::types::Datum;
 use rustc_hash::FxHashSet;
+use sql_catalog::ir::{ROW_KEY, RowLock, TABLE_OID};
+use sql_plan::plan::{NestedQuery, NestedSource, NestedTable, StepKind};
+use sql_runtime::access::child_tables;
+use sql_runtime::access::lock::{Taken, prefetch_selected, prefetch_window, take_selected};
+use sql_types::SqlError;
+use sql_types::types::Datum;
 use txn::Key;
 
 impl Search<'_, '_> {

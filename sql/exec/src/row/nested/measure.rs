@@ -1,10 +1,10 @@
 //! What each step of a nested loop has done, for EXPLAIN ANALYZE. Without it no clock is read.
 
 use super::Row;
-use crate::Oid;
-use crate::access::instrument::Measured;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
+use sql_runtime::access::instrument::Measured;
+use sql_types::Oid;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 

@@ -8,29 +8,30 @@ mod recursion;
 use super::clauses::Run;
 use super::join::put;
 use super::{Found, Row, Search, Stage};
-use crate::access::CatalogSource;
-use crate::access::child_tables::read_of;
-use crate::access::instrument::Measured;
-use crate::access::read::{Cursor, lookup, whole_key};
-use crate::access::shown_writer;
-use crate::expr::SetFunction;
-use crate::expr::set_function::SideBySide;
-use crate::info::SessionInfo;
-use crate::ir::{CTID, ROW_KEY, RowLock, XMIN};
-use crate::plan::cost::{CALL, ENTRY, FETCH, SEEK};
-use crate::plan::nearest::Nearest;
-use crate::plan::{
-    Access, AccessPath, CatalogRead, ChildTableRead, InnerQuery, NestedSource, NestedTable,
-    PartitionTreeRead, TableRead,
-};
-use crate::resources::{RowStore, StoreReader};
-use crate::table::{is_out_of_line, system_value};
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError, txn_error};
 use bytes::Bytes;
 use merge::Merge;
 use nearest::NearestScan;
 use recursion::Recursion;
+use sql_catalog::ir::{CTID, ROW_KEY, RowLock, XMIN};
+use sql_catalog::txn_error;
+use sql_plan::expr::SetFunction;
+use sql_plan::expr::set_function::SideBySide;
+use sql_plan::plan::cost::{CALL, ENTRY, FETCH, SEEK};
+use sql_plan::plan::nearest::Nearest;
+use sql_plan::plan::{
+    Access, AccessPath, CatalogRead, ChildTableRead, InnerQuery, NestedSource, NestedTable,
+    PartitionTreeRead, TableRead,
+};
+use sql_plan::table::{is_out_of_line, system_value};
+use sql_runtime::access::CatalogSource;
+use sql_runtime::access::child_tables::read_of;
+use sql_runtime::access::instrument::Measured;
+use sql_runtime::access::read::{Cursor, lookup, whole_key};
+use sql_runtime::access::shown_writer;
+use sql_runtime::resources::{RowStore, StoreReader};
+use sql_state::info::SessionInfo;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError};
 use std::sync::Arc;
 use std::time::Instant;
 use txn::ReadView;
@@ -454,7 +455,7 @@ pub(super) async fn set_writer(
         tuple[at] = Datum::Oid(Oid(writer));
     }
     if let Some(at) = table.place_of(CTID) {
-        crate::types::tid::set_writer(&mut tuple[at], writer);
+        sql_types::types::tid::set_writer(&mut tuple[at], writer);
     }
     Ok(())
 }

@@ -1,13 +1,15 @@
 //! Subqueries and calls in expressions are evaluated per row. Subqueries are memoized for equal rows.
 
 use super::{Found, MAX_BYTES, Row, Search, Stage, Stop};
-use crate::functions::aggregate::nest;
-use crate::functions::set;
-use crate::plan::cost::{CALL, ROW};
-use crate::plan::{CallPlan, Calls, InnerQuery, NestedQuery, NestedSubPlan, Question, SubPlanKind, hash_key};
-use crate::types::{Datum, opaque};
-use crate::{Oid, Result, SqlError, SqlState};
 use rustc_hash::{FxHashMap, FxHashSet};
+use sql_functions::aggregate::nest;
+use sql_functions::set;
+use sql_plan::plan::cost::{CALL, ROW};
+use sql_plan::plan::{
+    CallPlan, Calls, InnerQuery, NestedQuery, NestedSubPlan, Question, SubPlanKind, hash_key,
+};
+use sql_types::types::{Datum, opaque};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 
 /// What is known of the queries inside the statement, by their addresses.

@@ -1,11 +1,11 @@
 //! Window functions over the rows of their partitions.
 
 use super::{Found, Row, Search, Stop};
-use crate::Result;
-use crate::expr::{CallContext, Compiled, EvalContext};
-use crate::plan::{CallOrder, WindowPlan, compare_keys};
-use crate::types::Datum;
+use sql_plan::expr::{CallContext, Compiled, EvalContext};
+use sql_plan::plan::{CallOrder, WindowPlan, compare_keys};
 use sql_runtime::window::{PartitionRun, SortedRows, WindowInput};
+use sql_types::Result;
+use sql_types::types::Datum;
 
 /// The cost of a value that a call reads. An aggregate that cannot drop rows reads its whole frame for each row.
 const READ: f64 = 0.1;
@@ -38,7 +38,7 @@ impl Search<'_, '_> {
     /// Sorts rows by partition and order, and appends their results.
     pub(super) fn window(&mut self, plan: &WindowPlan, mut rows: Vec<Row>) -> Found<Vec<Row>> {
         let (WindowPlan { work, reads }, width) = (plan, plan.work.keys());
-        let ascending = |ty: &crate::Oid| CallOrder { ty: *ty, descending: false, nulls_first: false };
+        let ascending = |ty: &sql_types::Oid| CallOrder { ty: *ty, descending: false, nulls_first: false };
         let order: Vec<CallOrder> = work.partition.iter().map(ascending).chain(work.order.clone()).collect();
         let keys = self.all_keys(reads[..width].iter(), &rows)?;
         let compare = |order: &[CallOrder], a: usize, b: usize| {

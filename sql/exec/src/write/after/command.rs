@@ -3,16 +3,17 @@
 //!
 //! A command is closed when a trigger first sees its transition tables. Later changes of the table begin a new one.
 
-use crate::access::Variables;
-use crate::catalog::{CatalogSnapshot, Trigger};
-use crate::oid::derived::{row_array, row_type};
-use crate::plan::TriggerPlan;
-use crate::resources::{Engine, HeldRows};
-use crate::table::TableCodec;
-use crate::types::{ArrayValue, Datum, TypeRef};
-use crate::words::TriggerEvent;
 use crate::write::trigger::{record, variables};
-use crate::{Result, bind};
+use sql_bind::bind;
+use sql_catalog::catalog::{CatalogSnapshot, Trigger};
+use sql_plan::plan::TriggerPlan;
+use sql_plan::table::TableCodec;
+use sql_runtime::access::Variables;
+use sql_runtime::resources::{Engine, HeldRows};
+use sql_syntax::words::TriggerEvent;
+use sql_types::Result;
+use sql_types::oid::derived::{row_array, row_type};
+use sql_types::types::{ArrayValue, Datum, TypeRef};
 use std::sync::Arc;
 
 /// A position in `Commands::all`.

@@ -2,15 +2,15 @@
 
 use super::command::CommandId;
 use super::{AfterEvent, RowTriggers};
-use crate::Result;
-use crate::access::Timing;
-use crate::plan::{ForeignKeyPlan, TriggerPlan};
-use crate::types::Datum;
-use crate::words::{TriggerEvent, TriggerTiming};
 use crate::write::foreign_key::{new_reference, referenced_row_exists};
 use crate::write::modify::ModifyExecutor;
 use crate::write::referenced_locks;
 use crate::write::referential::KeyChange;
+use sql_plan::plan::{ForeignKeyPlan, TriggerPlan};
+use sql_runtime::access::Timing;
+use sql_syntax::words::{TriggerEvent, TriggerTiming};
+use sql_types::Result;
+use sql_types::types::Datum;
 use std::sync::Arc;
 
 /// The triggers of a row fire in the order of their names. In PostgreSQL those of foreign keys begin with this.

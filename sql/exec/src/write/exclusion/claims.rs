@@ -11,14 +11,15 @@
 //! rollback, the next writer of the group does.
 
 use super::{BLOCK_BYTES, Candidate, Groups, MORE_ENTRIES, grouped, lock_groups, view_without_claims};
-use crate::access::ExecContext;
-use crate::catalog::feature::EXCLUSION_CLAIMS;
-use crate::catalog::keys::PREPARED_INDEX;
-use crate::expr::{CallContext, EvalContext};
-use crate::shared::pending_rows::PendingRow;
-use crate::types::{Datum, opaque};
-use crate::{Result, SqlError, SqlState, txn_error};
 use futures::future::BoxFuture;
+use sql_catalog::catalog::feature::EXCLUSION_CLAIMS;
+use sql_catalog::catalog::keys::PREPARED_INDEX;
+use sql_catalog::txn_error;
+use sql_plan::expr::{CallContext, EvalContext};
+use sql_runtime::access::ExecContext;
+use sql_state::shared::pending_rows::PendingRow;
+use sql_types::types::{Datum, opaque};
+use sql_types::{Result, SqlError, SqlState};
 use storage::Ts;
 use storage::engine::{Direction, Span};
 use storage::key::{prefix_span, split_table_prefix, table_prefix};

@@ -1,12 +1,12 @@
 //! Logs changed rows for replication slots, and checks that publications allow the change.
 
 use super::ModifyExecutor;
-use crate::Result;
-use crate::capture::{is_captured, log_row};
-use crate::table::TableCodec;
-use crate::types::Datum;
-use crate::words::{ReplicaIdentity, TriggerEvent};
 use crate::write::referential::is_identical;
+use sql_plan::table::TableCodec;
+use sql_runtime::capture::{is_captured, log_row};
+use sql_syntax::words::{ReplicaIdentity, TriggerEvent};
+use sql_types::Result;
+use sql_types::types::Datum;
 use txn::Key;
 
 type KeyedRow<'r> = (&'r Key, &'r [Datum]);

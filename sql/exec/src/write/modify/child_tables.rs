@@ -4,15 +4,15 @@
 //! (SET, RETURNING, policies, transition tables) sees them as rows of the table that it names.
 
 use super::ModifyExecutor;
-use crate::access::{ExecContext, RowChange};
-use crate::expr::{CallContext, EvalContext};
-use crate::ir::CheckedRow;
-use crate::plan::{ChildTable, ModifyAction, ModifyPlan, Plan};
-use crate::types::Datum;
-use crate::words::TriggerEvent;
 use crate::write::after::AfterQueue;
 use crate::write::constraint::{self, Written};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::ir::CheckedRow;
+use sql_plan::expr::{CallContext, EvalContext};
+use sql_plan::plan::{ChildTable, ModifyAction, ModifyPlan, Plan};
+use sql_runtime::access::{ExecContext, RowChange};
+use sql_syntax::words::TriggerEvent;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::borrow::Cow;
 use txn::Key;
 

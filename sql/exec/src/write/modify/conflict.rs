@@ -1,16 +1,17 @@
 //! ON CONFLICT: finding the conflicting row, and updating it.
 
 use super::ModifyExecutor;
-use crate::access::ExecContext;
-use crate::catalog::schema_name;
-use crate::ir::CheckedRow;
-use crate::plan::{ConflictPlan, ConflictUpdate};
-use crate::table::TableCodec;
-use crate::types::Datum;
 use crate::write::exclusion::Candidate;
-use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use bytes::Bytes;
 use smallvec::SmallVec;
+use sql_catalog::catalog::schema_name;
+use sql_catalog::ir::CheckedRow;
+use sql_catalog::txn_error;
+use sql_plan::plan::{ConflictPlan, ConflictUpdate};
+use sql_plan::table::TableCodec;
+use sql_runtime::access::ExecContext;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use txn::{Key, LatestSource};
 
 /// What `xmax` shows of a row that the statement has found and locked: transactions have no small numbers here.

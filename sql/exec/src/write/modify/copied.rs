@@ -1,11 +1,12 @@
 //! Rows of a COPY into a table with triggers: each is inserted by itself, as one statement.
 
+use sql_plan::expr::EvalContext;
+use sql_plan::plan::{ColumnSource, ModifyPlan, Plan};
+use sql_runtime::access::ExecContext;
+use sql_types::Result;
+use sql_types::types::Datum;
+
 use super::ModifyExecutor;
-use crate::Result;
-use crate::access::ExecContext;
-use crate::expr::EvalContext;
-use crate::plan::{ColumnSource, ModifyPlan, Plan};
-use crate::types::Datum;
 use crate::write::Router;
 use crate::write::after::AfterQueue;
 

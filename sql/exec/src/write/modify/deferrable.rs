@@ -1,9 +1,9 @@
 //! Constraints that look at rows beside the one that changes: exclusion constraints, and whatever is deferrable.
 
 use super::ModifyExecutor;
-use crate::Result;
-use crate::types::Datum;
 use crate::write::exclusion;
+use sql_types::Result;
+use sql_types::types::Datum;
 use txn::Key;
 
 impl ModifyExecutor<'_, '_> {

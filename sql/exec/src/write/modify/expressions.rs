@@ -1,14 +1,15 @@
 //! Expressions over changed rows, and queries that a modification runs for itself.
 
+use sql_batch::GivenRows;
+use sql_catalog::ir::GivenSlot;
+use sql_plan::plan::{QueryPlan, RowExprs};
+use sql_runtime::access::{AllRows, StoreSink};
+use sql_runtime::resources::RowStore;
+use sql_types::types::Datum;
+use sql_types::{Result, SqlError};
+
 use super::ModifyExecutor;
-use crate::access::{AllRows, StoreSink};
-use crate::batch::GivenRows;
-use crate::ir::GivenSlot;
-use crate::plan::{QueryPlan, RowExprs};
 use crate::query::{self, QueryState};
-use crate::resources::RowStore;
-use crate::types::Datum;
-use crate::{Result, SqlError};
 
 impl ModifyExecutor<'_, '_> {
     /// All rows of a query, over what is handed to it.

@@ -1,10 +1,11 @@
 //! Subqueries that run before a modification: `plan::modify::first`.
 
-use crate::access::{AllRows, ExecContext};
-use crate::plan::{First, Plan};
+use sql_plan::plan::{First, Plan};
+use sql_runtime::access::{AllRows, ExecContext};
+use sql_types::types::Datum;
+use sql_types::{Result, SqlError, SqlState};
+
 use crate::row::select::{self, SelectState};
-use crate::types::Datum;
-use crate::{Result, SqlError, SqlState};
 
 /// The parameters of the statement with the results behind them.
 pub(super) async fn evaluate(

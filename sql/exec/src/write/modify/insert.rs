@@ -3,18 +3,18 @@
 use super::RowAction;
 use super::lock_batches::Upcoming;
 use super::{Collected, ModifyExecutor};
-use crate::access::newest::Restart;
-use crate::access::{Progress, RowChange};
-use crate::ir::CheckedRow;
-use crate::plan::{ColumnSource, ConflictPlan, InsertRows, RowStage};
 use crate::query::{self, QueryState};
 use crate::row::select::{self, SelectState};
-use crate::types::Datum;
-use crate::words::TriggerEvent;
 use crate::write::after::AfterEvent;
 use crate::write::source::column_value;
 use crate::write::{BulkRows, constraint};
-use crate::{Oid, Result, SqlError};
+use sql_catalog::ir::CheckedRow;
+use sql_plan::plan::{ColumnSource, ConflictPlan, InsertRows, RowStage};
+use sql_runtime::access::newest::Restart;
+use sql_runtime::access::{Progress, RowChange};
+use sql_syntax::words::TriggerEvent;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError};
 use txn::Key;
 
 /// Rows of an INSERT ... SELECT that are written one by one; those behind them go in bulk.

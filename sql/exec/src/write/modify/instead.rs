@@ -1,10 +1,11 @@
 //! Changes of a view with triggers INSTEAD OF them: the rows are found and computed as for a table, and nothing is written.
 
+use sql_catalog::ir::CheckedRow;
+use sql_syntax::words::{TriggerEvent, TriggerTiming};
+use sql_types::Result;
+use sql_types::types::Datum;
+
 use super::ModifyExecutor;
-use crate::Result;
-use crate::ir::CheckedRow;
-use crate::types::Datum;
-use crate::words::{TriggerEvent, TriggerTiming};
 
 impl ModifyExecutor<'_, '_> {
     /// Runs the triggers for one row. It counts as changed unless one of them returns null; RETURNING sees the last result, or

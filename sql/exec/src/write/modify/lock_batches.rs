@@ -10,10 +10,11 @@
 use super::ModifyExecutor;
 use super::store::UniqueLock;
 use super::targets::Found;
-use crate::plan::{ColumnSource, ModifyAction};
-use crate::table::{IndexCodec, IndexSource};
-use crate::types::Datum;
-use crate::{Result, SqlError, txn_error};
+use sql_catalog::txn_error;
+use sql_plan::plan::{ColumnSource, ModifyAction};
+use sql_plan::table::{IndexCodec, IndexSource};
+use sql_types::types::Datum;
+use sql_types::{Result, SqlError};
 use txn::{Key, LockMode, MAX_PREFETCH};
 
 const ANY_CHANGE: &[LockMode] = &[LockMode::NoKeyUpdate, LockMode::Update];

@@ -3,10 +3,10 @@
 use super::ModifyExecutor;
 use super::row_lock::LockOutcome;
 use super::targets::{Found, Targets};
-use crate::ir::{CheckedRow, MatchKind};
-use crate::plan::{MergeSource, MergeStep, MergeStepAction, TargetRows};
-use crate::types::Datum;
-use crate::{Result, SqlError, SqlState};
+use sql_catalog::ir::{CheckedRow, MatchKind};
+use sql_plan::plan::{MergeSource, MergeStep, MergeStepAction, TargetRows};
+use sql_types::types::Datum;
+use sql_types::{Result, SqlError, SqlState};
 use txn::{Key, LockMode};
 
 impl ModifyExecutor<'_, '_> {

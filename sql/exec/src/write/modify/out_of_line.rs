@@ -2,11 +2,12 @@
 //! pointer and is not written again. The lock of a row covers its values.
 
 use super::ModifyExecutor;
-use crate::access::out_of_line::{ValueSource, large_values, lost_lock};
-use crate::table::{LargeValue, UNFETCHED, is_out_of_line};
-use crate::types::Datum;
-use crate::{Result, txn_error};
 use bytes::Bytes;
+use sql_catalog::txn_error;
+use sql_plan::table::{LargeValue, UNFETCHED, is_out_of_line};
+use sql_runtime::access::out_of_line::{ValueSource, large_values, lost_lock};
+use sql_types::Result;
+use sql_types::types::Datum;
 use storage::row::{Pointer, pointers};
 use txn::{Key, ReadView};
 
@@ -21,7 +22,7 @@ impl ModifyExecutor<'_, '_> {
         self.may_meet_pointers = true;
         let (codec, unread) = (&*self.modify.codec, &self.modify.unread);
         // The change log takes whole rows.
-        let may_skip = !crate::capture::is_captured(codec, self.cx.txn);
+        let may_skip = !sql_runtime::capture::is_captured(codec, self.cx.txn);
         let is_skipped = |at: &usize| may_skip && unread.contains(at) && is_out_of_line(row, &[*at]);
         let (skipped, read): (Vec<usize>, Vec<usize>) =
             codec.live_columns().iter().copied().partition(is_skipped);

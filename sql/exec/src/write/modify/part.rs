@@ -1,15 +1,16 @@
 //! A modification that is one part of a statement with data-modifying CTEs.
 
+use sql_batch::GivenRows;
+use sql_plan::expr::EvalContext;
+use sql_plan::plan::{ModifyPlan, Part, PartsPlan, Plan, PlanKind};
+use sql_runtime::access::ExecContext;
+use sql_runtime::resources::RowStore;
+use sql_types::{Result, SqlError};
+
 use super::pipe::PipedInsert;
 use super::row_lock::ChangedKeys;
 use super::{ModifyExecutor, prepare};
-use crate::access::ExecContext;
-use crate::batch::GivenRows;
-use crate::expr::EvalContext;
-use crate::plan::{ModifyPlan, Part, PartsPlan, Plan, PlanKind};
-use crate::resources::RowStore;
 use crate::write::after::AfterQueue;
-use crate::{Result, SqlError};
 
 /// What the parts of one statement share.
 pub(in crate::write) struct PartsContext<'e> {

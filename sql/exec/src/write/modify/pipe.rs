@@ -2,13 +2,13 @@
 //! changed. The two parts alternate in one `ModifyExecutor`.
 
 use super::ModifyExecutor;
-use crate::expr::EvalContext;
-use crate::plan::{ModifyAction, ModifyPlan, RowStage};
-use crate::resources::RowStore;
-use crate::types::Datum;
 use crate::write::Router;
-use crate::{Result, SqlError};
 use futures::future::BoxFuture;
+use sql_plan::expr::EvalContext;
+use sql_plan::plan::{ModifyAction, ModifyPlan, RowStage};
+use sql_runtime::resources::RowStore;
+use sql_types::types::Datum;
+use sql_types::{Result, SqlError};
 use std::mem::swap;
 
 /// An INSERT that waits for the next row: its source, and the fields of `ModifyExecutor` that each part has for itself.

@@ -1,11 +1,12 @@
 //! What policies, the check options of views and checks that run statements require of a row.
 
+use sql_catalog::ir::CheckedRow;
+use sql_plan::plan::RowCheckPlan;
+use sql_types::types::Datum;
+use sql_types::{Result, SqlError, SqlState};
+
 use super::ModifyExecutor;
-use crate::ir::CheckedRow;
-use crate::plan::RowCheckPlan;
-use crate::types::Datum;
 use crate::write::constraint::{check_violation, generate, with_row};
-use crate::{Result, SqlError, SqlState};
 
 impl ModifyExecutor<'_, '_> {
     /// Whether a view wants to see each row when it has been written.

@@ -8,13 +8,14 @@
 
 use super::ModifyExecutor;
 use super::targets::Found;
-use crate::access::lock::follow;
-use crate::access::shown_writer;
-use crate::plan::{ModifyAction, TargetQuery, TargetRows};
-use crate::resources::HeldBytes;
-use crate::table::system_value;
-use crate::types::Datum;
-use crate::{Result, SqlError, SqlState, txn_error};
+use sql_catalog::txn_error;
+use sql_plan::plan::{ModifyAction, TargetQuery, TargetRows};
+use sql_plan::table::system_value;
+use sql_runtime::access::lock::follow;
+use sql_runtime::access::shown_writer;
+use sql_runtime::resources::HeldBytes;
+use sql_types::types::Datum;
+use sql_types::{Result, SqlError, SqlState};
 use std::collections::HashSet;
 use std::hash::BuildHasher;
 use std::sync::atomic::Ordering;

@@ -2,17 +2,17 @@
 //! so a volatile function sees the rows before and none after.
 
 use super::ModifyExecutor;
-use crate::access::sequence::{fetch_for_row, store_set};
-use crate::cancel::CancelToken;
-use crate::expr::routine::{BoundSql, Rows};
-use crate::expr::{CallContext, Compiled, EvalContext, UserFunctions};
-use crate::functions::set::Rows as Values;
-use crate::plan::{ColumnSource, RowSteps, StepWork};
-use crate::syntax::Fragment;
-use crate::types::{Datum, TypeRef};
 use crate::write::source::column_value;
-use crate::{Oid, Result, SqlError};
 use parking_lot::Mutex;
+use sql_catalog::cancel::CancelToken;
+use sql_functions::set::Rows as Values;
+use sql_plan::expr::routine::{BoundSql, Rows};
+use sql_plan::expr::{CallContext, Compiled, EvalContext, UserFunctions};
+use sql_plan::plan::{ColumnSource, RowSteps, StepWork};
+use sql_runtime::access::sequence::{fetch_for_row, store_set};
+use sql_syntax::Fragment;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError};
 
 impl ModifyExecutor<'_, '_> {
     pub(super) async fn run_steps(&mut self, steps: &RowSteps, row: &[Datum]) -> Result<Vec<Datum>> {

@@ -1,15 +1,16 @@
 //! Rows and index entries of the current table in the transaction's buffer, and their locks.
 
 use super::ModifyExecutor;
-use crate::access::lock::{Known, lock_target};
-use crate::access::orphan::Orphans;
-use crate::access::out_of_line::move_out;
-use crate::catalog::IndexState;
-use crate::table::{Entries, Entry, duplicate_key, unfolded_key, with_unfolded_key};
-use crate::types::Datum;
 use crate::write::shared_key;
-use crate::{Oid, Result, SqlError, txn_error};
 use bytes::Bytes;
+use sql_catalog::catalog::IndexState;
+use sql_catalog::txn_error;
+use sql_plan::table::{Entries, Entry, duplicate_key, unfolded_key, with_unfolded_key};
+use sql_runtime::access::lock::{Known, lock_target};
+use sql_runtime::access::orphan::Orphans;
+use sql_runtime::access::out_of_line::move_out;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError};
 use storage::row::has_pointers;
 use txn::{Key, Latest, LockMode, WaitPolicy};
 

@@ -1,15 +1,15 @@
 //! The rows that an UPDATE, DELETE or MERGE finds, in batches.
 
 use super::ModifyExecutor;
-use crate::access::Progress;
-use crate::access::instrument::Measured;
-use crate::access::read::{Cursor, lookup, whole_key};
-use crate::plan::{Access, AccessPath, TableRead, TargetQuery, TargetRows};
 use crate::query::{self, QueryState};
 use crate::row::select::{note_path, passes};
-use crate::table::is_out_of_line;
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError};
+use sql_plan::plan::{Access, AccessPath, TableRead, TargetQuery, TargetRows};
+use sql_plan::table::is_out_of_line;
+use sql_runtime::access::Progress;
+use sql_runtime::access::instrument::Measured;
+use sql_runtime::access::read::{Cursor, lookup, whole_key};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError};
 use storage::row::has_pointers;
 use txn::{Key, LockMode, Lookup, ReadView};
 
@@ -216,7 +216,8 @@ impl ModifyExecutor<'_, '_> {
             while let Some(((key, row), view)) = cursor.next_with_view() {
                 let passing = if has_pointers(row) {
                     let passing = Box::pin(self.fetch_if_passes(read, view, key, row)).await?;
-                    fetched_bytes += passing.iter().flatten().map(crate::resources::bytes_of).sum::<usize>();
+                    fetched_bytes +=
+                        passing.iter().flatten().map(sql_runtime::resources::bytes_of).sum::<usize>();
                     passing
                 } else {
                     let values = self.decode(key, row)?;

@@ -3,15 +3,15 @@
 use super::ModifyExecutor;
 use super::RowAction;
 use super::targets::Targets;
-use crate::access::newest::Restart;
-use crate::access::{RowChange, shown_writer};
-use crate::ir::{CTID, CheckedRow};
-use crate::plan::{ModifyAction, RowExprs, TargetRows};
-use crate::table::{IndexCodec, system_value};
-use crate::types::Datum;
-use crate::words::TriggerEvent;
 use crate::write::constraint;
-use crate::{Result, SqlError, SqlState};
+use sql_catalog::ir::{CTID, CheckedRow};
+use sql_plan::plan::{ModifyAction, RowExprs, TargetRows};
+use sql_plan::table::{IndexCodec, system_value};
+use sql_runtime::access::newest::Restart;
+use sql_runtime::access::{RowChange, shown_writer};
+use sql_syntax::words::TriggerEvent;
+use sql_types::types::Datum;
+use sql_types::{Result, SqlError, SqlState};
 use std::borrow::Cow;
 use txn::{Key, LockMode, Writer};
 

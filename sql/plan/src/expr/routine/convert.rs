@@ -1,13 +1,14 @@
 //! Assignment conversions between types, and replacement of one part of a value.
 
+use sql_bind::bind::bind_assignment;
+use sql_catalog::ir::{ARRAY_STORE, CastKind, Expr, ExprKind, JSONB_STORE};
+use sql_syntax::plpgsql::program::Part;
+use sql_types::registry::Registry;
+use sql_types::types::{self, ArrayValue, Coercion, Datum, RowShape, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::{Env, Typed, Value};
-use crate::bind::bind_assignment;
 use crate::expr::{DomainRules, EvalContext, compile, special};
-use crate::ir::{ARRAY_STORE, CastKind, Expr, ExprKind, JSONB_STORE};
-use crate::registry::Registry;
-use crate::syntax::plpgsql::program::Part;
-use crate::types::{self, ArrayValue, Coercion, Datum, RowShape, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState, functions};
 
 /// A row of a type that knows what its fields are called.
 pub(super) fn with_names(value: Datum, shape: &RowShape) -> Datum {
@@ -157,7 +158,7 @@ impl Env<'_> {
 
     fn store(&self, function: Oid, args: &[Datum]) -> Result<Datum> {
         let store =
-            functions::scalar(function).ok_or_else(|| SqlError::internal("no assignment to elements"))?;
+            sql_functions::scalar(function).ok_or_else(|| SqlError::internal("no assignment to elements"))?;
         store(&self.call.kernel(&[], Oid::UNKNOWN), args)
     }
 

@@ -2,17 +2,17 @@
 
 use super::frame::Frame;
 use super::{Env, Rows, shape_of};
-use crate::bind::{self, BindContext, NamedParam, ParamTypes};
 use crate::expr::tableless::{Scope, TablelessQuery};
 use crate::expr::{Compiled, EvalContext, compile};
-use crate::ir::{Bound, Distinct, Expr, ExprKind, Query, Rewrite, Target, rewrite};
-use crate::privilege::need;
-use crate::registry::Registry;
-use crate::syntax::plpgsql::program::{FragmentId, SELECT, Slot, Sql, SqlKind};
-use crate::syntax::{self, Body};
-use crate::types::{Datum, RowShape, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
 use parking_lot::Mutex;
+use sql_bind::bind::{self, BindContext, NamedParam, ParamTypes};
+use sql_catalog::ir::{Bound, Distinct, Expr, ExprKind, Query, Rewrite, Target, rewrite};
+use sql_catalog::privilege::need;
+use sql_syntax::Body;
+use sql_syntax::plpgsql::program::{FragmentId, SELECT, Slot, Sql, SqlKind};
+use sql_types::registry::Registry;
+use sql_types::types::{Datum, RowShape, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::any::Any;
 use std::borrow::Cow;
 use std::sync::{Arc, OnceLock, Weak};
@@ -200,7 +200,7 @@ impl BoundSql {
     /// Binds the fragment, if it is a query.
     fn query(&self, env: &Env<'_>, sql: &Sql) -> Result<Option<Query>> {
         let (catalog, session, mut params) = (env.call.catalog, env.call.session, self.params.clone());
-        let statement = syntax::parse(&sql.text)?.pop().filter(|it| matches!(it.body, Body::Bindable(_)));
+        let statement = sql_syntax::parse(&sql.text)?.pop().filter(|it| matches!(it.body, Body::Bindable(_)));
         let Some(statement) = statement else { return Ok(None) };
         let cx =
             &mut BindContext { catalog, search_path: &session.search_path, session, params: &mut params };

@@ -3,14 +3,14 @@
 use super::convert::with_names;
 use super::fragment::EvalMode;
 use super::{Env, Value};
-use crate::bind::{self, BindContext, ParamTypes, not_assigned};
-use crate::catalog::CatalogSnapshot;
 use crate::expr::EvalContext;
-use crate::oid::derived::row_type;
-use crate::syntax::plpgsql::program::{Declared, FragmentId, Part, Slot, Target};
-use crate::types::array::MAX_ITEMS;
-use crate::types::{Datum, Record, RowField, RowShape, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_bind::bind::{self, BindContext, ParamTypes, not_assigned};
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_syntax::plpgsql::program::{Declared, FragmentId, Part, Slot, Target};
+use sql_types::oid::derived::row_type;
+use sql_types::types::array::MAX_ITEMS;
+use sql_types::types::{Datum, Record, RowField, RowShape, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 
 /// What the values of a variable are.
@@ -293,7 +293,7 @@ fn type_named(cx: &mut BindContext<'_>, declared: &Declared) -> Result<TypeRef> 
 /// The array type of a type, or the type itself if it is one.
 fn array_of(env: &Env<'_>, element: Typed) -> Result<Typed> {
     let (catalog, ty) = (env.call.catalog, element.domain.map_or(element.ty, TypeRef::of));
-    match crate::registry::Registry::get().array_of(ty.oid).or_else(|| catalog.user_array_of(ty.oid)) {
+    match sql_types::registry::Registry::get().array_of(ty.oid).or_else(|| catalog.user_array_of(ty.oid)) {
         Some(oid) => Ok(Typed::of(catalog, TypeRef { oid, ..ty })),
         None if env.call.io().array_element(ty.oid).is_some() => Ok(element),
         None => Err(SqlError::new(SqlState::UNDEFINED_OBJECT, "could not find array type for data type")),

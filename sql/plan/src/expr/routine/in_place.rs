@@ -7,13 +7,13 @@
 use super::fragment::EvalMode;
 use super::machine::ITERATIONS_AT_ONCE;
 use super::{Env, Machine, Routine, Rows, Site, Stop, within_fragment};
-use crate::cancel::CancelToken;
-use crate::error::Notice;
 use crate::expr::CallContext;
-use crate::syntax::plpgsql::program::{Command, FragmentId, Op, QuerySource};
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError};
 use parking_lot::Mutex;
+use sql_catalog::cancel::CancelToken;
+use sql_syntax::plpgsql::program::{Command, FragmentId, Op, QuerySource};
+use sql_types::error::Notice;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::Relaxed};
 
 /// Iterations of loops and calls that one call may take in place, about a tenth of a second: timers wait for the thread.

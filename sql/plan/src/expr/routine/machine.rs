@@ -1,14 +1,15 @@
 //! A running body: its instructions one after the other, until one needs what only a driver has.
 
+use sql_state::info::profiler::ProfiledCall;
+use sql_syntax::plpgsql::program::{Address, Failure, FragmentId, Op, Slot};
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::fragment::EvalMode;
 use super::frame::Frame;
 use super::regions::Region;
 use super::{Calls, Routine, Typed, Value};
 use crate::expr::{CallContext, EvalContext};
-use crate::info::profiler::ProfiledCall;
-use crate::syntax::plpgsql::program::{Address, Failure, FragmentId, Op, Slot};
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
 
 /// Iterations of loops after which the driver looks whether the body may go on.
 pub(super) const ITERATIONS_AT_ONCE: u32 = 1024;

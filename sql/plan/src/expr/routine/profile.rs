@@ -2,11 +2,11 @@
 
 use super::{Env, Machine, Routine};
 use crate::expr::CallContext;
-use crate::info::profiler::Variables;
-use crate::log::bounded_name;
-use crate::privilege::disclosure::{Source, Viewer};
-use crate::syntax::plpgsql::program::{Instruction, Op, SourceLocation};
-use crate::types::{Datum, TypeRef};
+use sql_catalog::privilege::disclosure::{Source, Viewer};
+use sql_state::info::profiler::Variables;
+use sql_state::log::bounded_name;
+use sql_syntax::plpgsql::program::{Instruction, Op, SourceLocation};
+use sql_types::types::{Datum, TypeRef};
 use std::thread::ThreadId;
 
 /// A longer array is shown by its size.

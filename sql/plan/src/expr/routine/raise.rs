@@ -1,14 +1,15 @@
 //! What a body reports: RAISE, GET DIAGNOSTICS, the extra checks, and where an error came from.
 
+use sql_state::info::SessionInfo;
+use sql_syntax::plpgsql::program::{Diagnostic, Raise, SourceLocation, Target};
+use sql_syntax::plpgsql::state_of;
+use sql_syntax::words::FunctionLanguage;
+use sql_types::error::Notice;
+use sql_types::types::{Datum, TypeLookup, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::{Env, Machine, Value};
-use crate::error::Notice;
 use crate::expr::CallContext;
-use crate::info::SessionInfo;
-use crate::syntax::plpgsql::program::{Diagnostic, Raise, SourceLocation, Target};
-use crate::syntax::plpgsql::state_of;
-use crate::types::{Datum, TypeLookup, TypeRef};
-use crate::words::FunctionLanguage;
-use crate::{Oid, Result, SqlError, SqlState};
 
 /// A place in a function, or in a DO, as a line of an error's context.
 pub fn shown_place(cx: &CallContext<'_>, function: Option<Oid>, place: SourceLocation) -> String {

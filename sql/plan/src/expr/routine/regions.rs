@@ -1,9 +1,9 @@
 //! The regions that a machine is in: loops with their states, and blocks with handlers.
 
 use super::{Env, Machine, Rows, Stop, Typed, Value};
-use crate::syntax::plpgsql::program::{Address, Op, Target};
-use crate::types::{ArrayValue, Datum, RowShape, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_syntax::plpgsql::program::{Address, Op, Target};
+use sql_types::types::{ArrayValue, Datum, RowShape, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 
 #[derive(Debug)]

@@ -1,13 +1,13 @@
 //! What becomes of the rows of statements and the values of RETURN: variables, and results of the declared type.
 
 use super::{Env, Machine, Typed, Value, shown_place};
-use crate::catalog::CatalogSnapshot;
 use crate::expr::CallContext;
-use crate::ir::OutputColumn;
-use crate::syntax::plpgsql::program::{Into, ReturnKind, SourceLocation, Sql, Target};
-use crate::types::{Datum, RowField, RowShape, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
 use smol_str::SmolStr;
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::ir::OutputColumn;
+use sql_syntax::plpgsql::program::{Into, ReturnKind, SourceLocation, Sql, Target};
+use sql_types::types::{Datum, RowField, RowShape, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 
 /// Rows of a statement.

@@ -1,14 +1,14 @@
 //! A function's arguments and result, as variables of its body.
 
 use super::Typed;
-use crate::bind::body::{gives, parameters};
-use crate::bind::{concrete_function, is_polymorphic};
-use crate::catalog::{CatalogSnapshot, FunctionDescriptor, StoredQuery};
-use crate::syntax::parse_function;
-use crate::syntax::plpgsql::program::{Declared, Header, Program, Reading, ReturnKind, Slot};
-use crate::types::TypeRef;
-use crate::words::FunctionLanguage;
-use crate::{Oid, Result};
+use sql_bind::bind::body::{gives, parameters};
+use sql_bind::bind::{concrete_function, is_polymorphic};
+use sql_catalog::catalog::{CatalogSnapshot, FunctionDescriptor, StoredQuery};
+use sql_syntax::parse_function;
+use sql_syntax::plpgsql::program::{Declared, Header, Program, Reading, ReturnKind, Slot};
+use sql_syntax::words::FunctionLanguage;
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result};
 use std::sync::Arc;
 
 #[derive(Debug)]
@@ -106,8 +106,7 @@ impl Signature {
             gives: ReturnKind::Void,
             reading: Reading::ToCheck,
         };
-        let program =
-            crate::syntax::cancellable(|| parse_function(FunctionLanguage::PlPgSql, body, &header))?;
+        let program = sql_syntax::cancellable(|| parse_function(FunctionLanguage::PlPgSql, body, &header))?;
         let result = ResultSpec {
             typed: Typed::plain(TypeRef::of(Oid::VOID)),
             variables: vec![],

@@ -2,17 +2,17 @@
 
 use super::signature::Signature;
 use super::{BoundSql, Typed};
-use crate::bind::body::{as_read, program_of, with_escapes};
-use crate::catalog::{CatalogSnapshot, FunctionDescriptor};
 use crate::expr::{CallContext, Compiled};
-use crate::info::PlanCacheKey;
-use crate::settings::SettingsSnapshot;
-use crate::syntax::plpgsql::program::Program;
-use crate::syntax::plpgsql::program::Reading;
-use crate::words::FunctionLanguage;
-use crate::{Oid, Result};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
+use sql_bind::bind::body::{as_read, program_of, with_escapes};
+use sql_catalog::catalog::{CatalogSnapshot, FunctionDescriptor};
+use sql_catalog::settings::SettingsSnapshot;
+use sql_state::info::PlanCacheKey;
+use sql_syntax::plpgsql::program::Program;
+use sql_syntax::plpgsql::program::Reading;
+use sql_syntax::words::FunctionLanguage;
+use sql_types::{Oid, Result};
 use std::borrow::Cow;
 use std::cell::RefCell;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -64,7 +64,7 @@ pub(in crate::expr) struct Site {
 #[derive(Clone, Debug)]
 struct Caller {
     numbers: (i32, Oid, u32),
-    catalog: Weak<crate::memo::Memo<Oid>>,
+    catalog: Weak<sql_catalog::memo::Memo<Oid>>,
     search_path: Arc<[Oid]>,
     settings: Arc<SettingsSnapshot>,
 }

@@ -3,10 +3,10 @@
 use super::scope::{Exprs, passes, unsupported};
 use super::{Row, Scope};
 use crate::expr::{CallOrder, Compiled, EvalContext, compare_keys};
-use crate::ir::Aggregate;
-use crate::types::{self, Datum};
-use crate::{Oid, Result, functions};
 use rustc_hash::FxHashMap;
+use sql_catalog::ir::Aggregate;
+use sql_types::types::{self, Datum};
+use sql_types::{Oid, Result};
 
 /// Numbers distinct rows from 0. Nulls are equal.
 #[derive(Default)]
@@ -52,7 +52,7 @@ impl AggregateCall {
         if !call.direct.is_empty() {
             return Err(unsupported("WITHIN GROUP"));
         }
-        if functions::aggregate(call.function).is_none() {
+        if sql_functions::aggregate(call.function).is_none() {
             return Err(unsupported("this aggregate"));
         }
         let (args, filter) = (scope.exprs(&call.args)?, scope.optional(call.filter.as_ref())?);
@@ -81,7 +81,7 @@ impl AggregateCall {
         }
         inputs.sort_by(|(a, _), (b, _)| compare_keys(&self.order, a, b));
         let mut state =
-            functions::aggregate(self.function).ok_or_else(|| unsupported("this aggregate"))?.start();
+            sql_functions::aggregate(self.function).ok_or_else(|| unsupported("this aggregate"))?.start();
         let kernel = cx.call.kernel(&self.args.types, self.returns);
         inputs.iter().try_for_each(|(_, args)| state.accumulate(&kernel, args))?;
         state.finish(&kernel)

@@ -7,11 +7,11 @@ use super::{Row, Scope, Sink};
 use crate::expr::compile::compile_in;
 use crate::expr::set_function::set_function_with;
 use crate::expr::{CallOrder, Compiled, EvalContext, compare_keys};
-use crate::ir::expand::expand_ranges;
-use crate::ir::{ColumnRef, CteBody, Distinct, Expr, ExprKind, FromIndex, Query, rewrite};
-use crate::types::Datum;
-use crate::types::order::integer;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_catalog::ir::expand::expand_ranges;
+use sql_catalog::ir::{ColumnRef, CteBody, Distinct, Expr, ExprKind, FromIndex, Query, rewrite};
+use sql_types::types::Datum;
+use sql_types::types::order::integer;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 
 /// The fields are in the order of evaluation.

@@ -3,9 +3,9 @@
 use super::{Row, TablelessQuery};
 use crate::expr::compile::compile_in;
 use crate::expr::{CallOrder, Compiled, EvalContext};
-use crate::ir::{ColumnRef, Expr, SortKey};
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError};
+use sql_catalog::ir::{ColumnRef, Expr, SortKey};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError};
 use std::sync::Arc;
 
 #[derive(Clone, Default)]

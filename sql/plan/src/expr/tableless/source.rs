@@ -6,10 +6,10 @@ use super::{Row, Scope, Sink, TablelessQuery};
 use crate::expr::compile::compile_in;
 use crate::expr::set_function::table_function_with;
 use crate::expr::{Compiled, EvalContext, SetFunction, side_by_side};
-use crate::ir::{FromItem, FromKind, JoinKind, Query, SetOp, SetOpKind};
-use crate::types::Datum;
-use crate::{Oid, Result};
 use rustc_hash::{FxHashMap, FxHashSet};
+use sql_catalog::ir::{FromItem, FromKind, JoinKind, Query, SetOp, SetOpKind};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -181,7 +181,7 @@ impl Relation {
             Relation::Query(query) => query.run(cx, &outer, sink),
             Relation::WorkTable(slot) => {
                 let items =
-                    |array: &Datum| crate::functions::args::array(array).map(|array| array.items.clone());
+                    |array: &Datum| sql_functions::args::array(array).map(|array| array.items.clone());
                 drain(items(&outer[*slot])?.iter().map(items), sink)
             }
             Relation::SetOperation(operation) if operation.kind == SetOpKind::Union => {

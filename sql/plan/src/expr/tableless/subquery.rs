@@ -1,13 +1,14 @@
 //! A subquery in an expression of a tableless query.
 
+use sql_catalog::ir::{Subquery, SubqueryKind};
+use sql_functions::aggregate::nest;
+use sql_types::registry::Registry;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::scope::Exprs;
 use super::{Scope, TablelessQuery};
 use crate::expr::{Compiled, EvalContext, row_comparison};
-use crate::functions::aggregate::nest;
-use crate::ir::{Subquery, SubqueryKind};
-use crate::registry::Registry;
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState};
 
 #[derive(Debug)]
 pub(in crate::expr) struct TablelessSubquery {

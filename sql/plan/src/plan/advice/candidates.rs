@@ -1,11 +1,11 @@
 //! The B-tree indexes that a query could use: columns that are compared for equality, then one with a range, or the sort keys.
 
-use crate::Oid;
-use crate::bind::conjuncts_of;
-use crate::catalog::keys::has_key;
-use crate::catalog::{CatalogSnapshot, Descriptor, TableDescriptor};
-use crate::ir::{CastKind, Expr, ExprKind, FromIndex, FromItem, FromKind, Query, rewrite};
-use crate::registry::Registry;
+use sql_bind::bind::conjuncts_of;
+use sql_catalog::catalog::keys::has_key;
+use sql_catalog::catalog::{CatalogSnapshot, Descriptor, TableDescriptor};
+use sql_catalog::ir::{CastKind, Expr, ExprKind, FromIndex, FromItem, FromKind, Query, rewrite};
+use sql_types::Oid;
+use sql_types::registry::Registry;
 use std::collections::BTreeSet;
 
 const MAX_COLUMNS: usize = 4;

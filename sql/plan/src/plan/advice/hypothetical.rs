@@ -1,8 +1,8 @@
 //! Indexes that exist only in a private copy of the catalog. A plan that is made with them must not run.
 
-use crate::catalog::{CatalogSnapshot, Descriptor, IndexDescriptor, TxnCatalog};
 use crate::table::{TableCodec, can_store_included, is_collated};
-use crate::{Oid, Result, SqlError};
+use sql_catalog::catalog::{CatalogSnapshot, Descriptor, IndexDescriptor, TxnCatalog};
+use sql_types::{Oid, Result, SqlError};
 use std::sync::Arc;
 
 /// Above the OIDs of objects, and below the bit that marks an index's second entries.

@@ -1,10 +1,11 @@
 //! The batch executor's joins visit every pair of rows with equal keys, also where one match is enough. So an inner side with many
 //! duplicates is made distinct. If other conditions need all its rows, it runs as a subplan, which stops at the first match.
 
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::ir::{Distinct, Expr, ExprKind};
+use sql_types::Result;
+
 use super::{Decorrelated, inner_operand, only_filters};
-use crate::Result;
-use crate::catalog::CatalogSnapshot;
-use crate::ir::{Distinct, Expr, ExprKind};
 use crate::plan::Estimator;
 use crate::plan::cost::{BATCH_APPLY, BATCH_PAIR};
 use crate::plan::nested::sides;

@@ -4,21 +4,21 @@
 //! own; the first without a row names the cause. The steps follow the text and not the plan, so they are the same in both
 //! executors, and they show nothing that the role could not select itself.
 
-use crate::bind::{self, ParamTypes, conjuncts_of};
-use crate::ir::expand::expand_ranges;
-use crate::ir::{
-    Bound, Distinct, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, JoinKind, Query, Rewrite,
-    Target, rewrite,
-};
-use crate::pgcatalog::query_expression;
 use crate::plan::choose::{Reader, plan_query};
 use crate::plan::nested::all_of;
 use crate::plan::pull_up::required_by;
 use crate::plan::{Plan, PlanContext};
-use crate::privilege::need;
-use crate::syntax::{self, Body, Statement};
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_bind::bind::{self, ParamTypes, conjuncts_of};
+use sql_catalog::ir::expand::expand_ranges;
+use sql_catalog::ir::{
+    Bound, Distinct, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, JoinKind, Query, Rewrite,
+    Target, rewrite,
+};
+use sql_catalog::privilege::need;
+use sql_syntax::{Body, Statement};
+use sql_system::pgcatalog::query_expression;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, SetExpr};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -112,7 +112,7 @@ fn marking(statement: &Statement, predicate: &str) -> Option<Result<Statement>> 
     let ast::Statement::Query(query) = &**tree else { return None };
     let SetExpr::Select(select) = &*query.body else { return None };
     let own = format!("SELECT pg_catalog.bool_or({predicate}\n)");
-    let parsed = syntax::parse(&("\n".repeat(statement.text.matches('\n').count() + 1) + &own));
+    let parsed = sql_syntax::parse(&("\n".repeat(statement.text.matches('\n').count() + 1) + &own));
     let mut marking = match parsed.map(<[Statement; 1]>::try_from) {
         Ok(Ok([marking])) => marking,
         Ok(Err(_)) => {

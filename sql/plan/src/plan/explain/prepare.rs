@@ -2,14 +2,14 @@
 
 use super::follow::{self, FollowStep};
 use super::{ExplainPlan, Options};
-use crate::bind::{self, ParamTypes};
-use crate::ir::{Bound, InsertSource, ModifyKind, OutputColumn};
 use crate::plan::prepare::{PlanContext, prepare_with};
 use crate::plan::{CostClass, Plan, PlanKind, QueryPlan, plan_select, pull_up};
-use crate::privilege::disclosure::Source;
-use crate::syntax::{Body, DdlStatement, Explain, ExplainFormat, Statement};
-use crate::types::TypeRef;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_bind::bind::{self, ParamTypes};
+use sql_catalog::ir::{Bound, InsertSource, ModifyKind, OutputColumn};
+use sql_catalog::privilege::disclosure::Source;
+use sql_syntax::{Body, DdlStatement, Explain, ExplainFormat, Statement};
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 

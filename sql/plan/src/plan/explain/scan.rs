@@ -1,16 +1,16 @@
 //! A read of one table as a step, the same for both paths.
 
 use super::{Detail, Estimate, Node, OPERATOR_COST, PAGE_COST, ROW_COST, Relation};
-use crate::Oid;
-use crate::catalog::{CatalogSnapshot, schema_name};
-use crate::info::SessionInfo;
-use crate::ir::{Expr, ExprKind};
-use crate::pgcatalog::predicate_text;
 use crate::plan::nearest::Nearest;
 use crate::plan::size::TableSize;
 use crate::plan::{Access, TableRead};
 use crate::table::Through;
-use crate::types::TypeRef;
+use sql_catalog::catalog::{CatalogSnapshot, schema_name};
+use sql_catalog::ir::{Expr, ExprKind};
+use sql_state::info::SessionInfo;
+use sql_system::pgcatalog::predicate_text;
+use sql_types::Oid;
+use sql_types::types::TypeRef;
 use storage::engine::Direction;
 
 /// Bytes of a page in PostgreSQL's cost model.

@@ -4,22 +4,23 @@
 //! A column of another table that SET or RETURNING reads travels behind the target's own columns; in
 //! their expressions it is a column of range 0 whose number is above the table's.
 
-use super::RowCompiler;
-use super::effects::{Effect, has_side_effects};
-use super::steps::RowSteps;
-use crate::bind::conjuncts_of;
-use crate::catalog::Descriptor;
-use crate::expr::{Compiled, compile};
-use crate::ir::expand::expand_ranges;
-use crate::ir::{
+use sql_bind::bind::conjuncts_of;
+use sql_catalog::catalog::Descriptor;
+use sql_catalog::ir::expand::expand_ranges;
+use sql_catalog::ir::{
     ColumnRef, Cte, CteBody, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind, GivenSlot,
     JoinKind, Modify, ModifyKind, Query, ROW_KEY, TABLE_OID, Target, XMIN, rewrite,
 };
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError};
+
+use super::RowCompiler;
+use super::effects::{Effect, has_side_effects};
+use super::steps::RowSteps;
+use crate::expr::{Compiled, compile};
 use crate::plan::QueryPlan;
 use crate::plan::has_subquery;
 use crate::plan::select::is_scalar;
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError};
 
 pub(super) const TARGET: FromIndex = FromIndex(0);
 

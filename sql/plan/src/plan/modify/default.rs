@@ -1,18 +1,19 @@
 //! The values of columns that a statement omits: defaults, the next values of sequences, generated columns.
 
+use sql_bind::bind::body::{bind_calling_text, needs_session};
+use sql_bind::bind::{ParamTypes, bind_assignment};
+use sql_catalog::catalog::{Column, NEXTVAL, TableDescriptor};
+use sql_catalog::ir::{CastKind, Expr, ExprKind, rewrite};
+use sql_catalog::privilege::need::require_sequence;
+use sql_syntax::words::Privileges;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError};
+
 use super::{ColumnSource, RowCompiler, nothing};
-use crate::bind::body::{bind_calling_text, needs_session};
-use crate::bind::{ParamTypes, bind_assignment};
-use crate::catalog::{Column, NEXTVAL, TableDescriptor};
 use crate::expr::{Compiled, compile};
-use crate::ir::{CastKind, Expr, ExprKind, rewrite};
 use crate::plan::PlanContext;
 use crate::plan::waiting::{is_deferring, needs_steps, sequence_calls};
-use crate::privilege::need::require_sequence;
 use crate::table::TableCodec;
-use crate::types::{Datum, TypeRef};
-use crate::words::Privileges;
-use crate::{Oid, Result, SqlError};
 
 /// Where the value of a column comes from that no statement gives: its default, or its expression over
 /// the row. By position.

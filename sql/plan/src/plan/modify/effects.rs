@@ -1,14 +1,15 @@
 //! Which expressions of a modification must be evaluated when their row is changed, and which a query may compute ahead.
 
+use sql_bind::bind::body::{leaves_trace, needs_session};
+use sql_bind::bind::conjuncts_of;
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::ir::{Expr, ExprKind, Modify, Properties, Query, Rewrite, Subquery, SubqueryKind, rewrite};
+use sql_types::registry::Registry;
+use sql_types::{Oid, Result};
+
 use super::by_query::{Elsewhere, columns_of};
-use crate::bind::body::{leaves_trace, needs_session};
-use crate::bind::conjuncts_of;
-use crate::catalog::CatalogSnapshot;
-use crate::ir::{Expr, ExprKind, Modify, Properties, Query, Rewrite, Subquery, SubqueryKind, rewrite};
 use crate::plan::has_subquery;
 use crate::plan::nested::all_of;
-use crate::registry::Registry;
-use crate::{Oid, Result};
 
 /// What an evaluation may do besides computing a value. Each level includes those before it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -1,11 +1,12 @@
 //! The writer's `EXECUTE` privilege on the functions in a table's stored expressions.
 
+use sql_bind::bind::{ParamTypes, bind_expr_text};
+use sql_catalog::catalog::stored_functions;
+use sql_catalog::ir::Expr;
+use sql_catalog::privilege::need::{functions_to_check, require_execute};
+use sql_types::{Result, SqlState};
+
 use super::RowCompiler;
-use crate::bind::{ParamTypes, bind_expr_text};
-use crate::catalog::stored_functions;
-use crate::ir::Expr;
-use crate::privilege::need::{functions_to_check, require_execute};
-use crate::{Result, SqlState};
 
 impl RowCompiler<'_> {
     /// Fails with 42501 unless the role may call every function of an expression. Binding has checked those that it inlined.

@@ -2,15 +2,16 @@
 //! parameters behind the statement's own: so `DELETE FROM jobs WHERE id = (SELECT id FROM jobs ORDER BY id LIMIT 1 FOR UPDATE
 //! SKIP LOCKED)` looks at few rows, however many there are.
 
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::ir::{Expr, ExprKind, Modify, ModifyKind, Query, SubqueryKind, Target, rewrite};
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result, SqlError};
+
 use super::by_query::is_plain;
-use crate::catalog::CatalogSnapshot;
-use crate::ir::{Expr, ExprKind, Modify, ModifyKind, Query, SubqueryKind, Target, rewrite};
 use crate::plan::conjuncts_of;
 use crate::plan::key_subquery::{in_list, key_subquery};
 use crate::plan::nested::parameter;
 use crate::plan::select::{SelectPlan, plan_select};
-use crate::types::TypeRef;
-use crate::{Oid, Result, SqlError};
 
 /// What runs before a modification.
 #[derive(Debug)]

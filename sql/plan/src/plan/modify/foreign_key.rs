@@ -1,9 +1,9 @@
 //! The foreign keys of a table and those that lead to it, compiled for lookups.
 
-use crate::catalog::{CatalogSnapshot, ForeignKey, TableDescriptor};
 use crate::plan::TableRead;
 use crate::table::TableCodec;
-use crate::{Result, SqlError};
+use sql_catalog::catalog::{CatalogSnapshot, ForeignKey, TableDescriptor};
+use sql_types::{Result, SqlError};
 use std::sync::{Arc, OnceLock};
 
 /// One foreign key, compiled for lookups from either side.

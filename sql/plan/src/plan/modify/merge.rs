@@ -1,13 +1,14 @@
 //! MERGE: its clauses over the target's row and what the source brings.
 
+use sql_catalog::ir::{Expr, ExprKind, FromItem, JoinKind, MatchKind, MergeAction, MergeClause, TABLE_OID};
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result};
+
 use super::by_query::{Elsewhere, TARGET, is_of_view, over_row};
 use super::steps::never_waits;
 use super::{
     ColumnSource, ModifyAction, RowCompiler, RowExprs, TargetRows, is_overridden, position, reject_value,
 };
-use crate::ir::{Expr, ExprKind, FromItem, JoinKind, MatchKind, MergeAction, MergeClause, TABLE_OID};
-use crate::types::TypeRef;
-use crate::{Oid, Result};
 
 /// Tells whether a row of the target has a match.
 #[derive(Debug)]

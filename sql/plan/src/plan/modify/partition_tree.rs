@@ -2,15 +2,15 @@
 //! names; what a row has to pass where it is stored is planned for each child table when the first one comes there.
 
 use super::{ModifyAction, ModifyPlan, RowCompiler, TargetRows, nothing};
-use crate::bind::conjuncts_of;
-use crate::catalog::{CatalogSnapshot, ColumnMap, TableDescriptor};
-use crate::info::SessionInfo;
-use crate::ir::{Expr, FromIndex, FromKind, Modify, ModifyKind};
 use crate::plan::table_read::choose;
 use crate::plan::{Access, PlanContext, Pruning, TableRead, in_child_table};
 use crate::table::{Partitions, TableCodec};
-use crate::{Oid, Result, SqlError};
 use rustc_hash::FxHashMap;
+use sql_bind::bind::conjuncts_of;
+use sql_catalog::catalog::{CatalogSnapshot, ColumnMap, TableDescriptor};
+use sql_catalog::ir::{Expr, FromIndex, FromKind, Modify, ModifyKind};
+use sql_state::info::SessionInfo;
+use sql_types::{Oid, Result, SqlError};
 use std::sync::{Arc, OnceLock};
 use storage::key::split_table_prefix;
 
@@ -63,7 +63,7 @@ impl TreeSummary {
                 roster.places.insert(child_table.oid, place);
                 roster.by_storage.insert(child_table.storage_id, child_table.oid);
                 roster.takes_rows_singly |= !child_table.triggers.is_empty()
-                    || crate::bind::body::has_calling_check(catalog, child_table)
+                    || sql_bind::bind::body::has_calling_check(catalog, child_table)
                     || catalog.indexes_of(child_table.oid).any(|index| index.deferral.is_deferrable());
                 roster.is_referenced |= catalog.referencing(child_table.oid).next().is_some();
             }

@@ -1,9 +1,10 @@
 //! What policies and the check options of views require of a row.
 
+use sql_catalog::ir::{CheckedRow, RowCheck};
+use sql_types::Result;
+
 use super::by_query::expanded_after;
 use super::{RowCompiler, RowExprs};
-use crate::Result;
-use crate::ir::{CheckedRow, RowCheck};
 
 /// One check, ready to run.
 #[derive(Debug)]

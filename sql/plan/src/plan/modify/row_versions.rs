@@ -1,11 +1,12 @@
 //! `old`, `new` and `merge_action()` in RETURNING. They read further values behind those that came with the changed row:
 //! whether there is an old row, whether there is a new one, the action's name, and the old row.
 
+use sql_catalog::ir::{ColumnRef, Expr, ExprKind, rewrite};
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result};
+
 use super::RowCompiler;
 use super::by_query::TARGET;
-use crate::ir::{ColumnRef, Expr, ExprKind, rewrite};
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result};
 
 impl RowCompiler<'_> {
     /// Replaces their calls. If there are any, appends placeholders for the further values to `elsewhere`, and returns the

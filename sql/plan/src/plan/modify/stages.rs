@@ -1,20 +1,21 @@
 //! INSERT ... SELECT with side effects. Those of the select list and WHERE are taken out of the query, which can then run in
 //! batches, and are evaluated for each row just before it is inserted.
 
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::ir::expand::{FIRST_MADE, expand_ranges};
+use sql_catalog::ir::{
+    Distinct, Expr, ExprKind, FromIndex, FromItem, FromKind, InsertSource, Modify, ModifyKind, Query, Target,
+    rewrite,
+};
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result};
+
 use super::RowExprs;
 use super::by_query::{Elsewhere, TARGET};
 use super::effects::{compute_ahead, has_side_effects, is_over_rows, take_filter};
 use super::steps::PlanQuery;
-use crate::catalog::CatalogSnapshot;
-use crate::ir::expand::{FIRST_MADE, expand_ranges};
-use crate::ir::{
-    Distinct, Expr, ExprKind, FromIndex, FromItem, FromKind, InsertSource, Modify, ModifyKind, Query, Target,
-    rewrite,
-};
 use crate::plan::QueryPlan;
 use crate::plan::has_subquery;
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result};
 
 /// Makes a row of the query, or of the stage before, into the next.
 #[derive(Debug)]

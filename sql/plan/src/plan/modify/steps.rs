@@ -3,18 +3,21 @@
 //! A compiled expression cannot wait, so these are cut into steps in the order of evaluation. Each step appends its value
 //! to the row as a slot. An operand of CASE, COALESCE, AND or OR has a guard: a slot that says whether it is reached.
 
+use sql_bind::bind::evaluate_json_operands;
+use sql_catalog::catalog::{CatalogSnapshot, NEXTVAL};
+use sql_catalog::ir::{
+    BoolTest, Expr, ExprKind, FromColumn, Query, SubqueryId, SubqueryKind, Target, rewrite,
+};
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::RowExprs;
 use super::by_query::{columns_of, over_given, over_row, target_column};
 use super::default::identity_sequence;
 use super::effects::{Effect, has_side_effects};
-use crate::bind::evaluate_json_operands;
-use crate::catalog::{CatalogSnapshot, NEXTVAL};
 use crate::expr::Compiled;
-use crate::ir::{BoolTest, Expr, ExprKind, FromColumn, Query, SubqueryId, SubqueryKind, Target, rewrite};
 use crate::plan::QueryPlan;
 use crate::plan::select::is_scalar;
-use crate::types::TypeRef;
-use crate::{Oid, Result, SqlError, SqlState};
 
 /// See the module.
 #[derive(Debug)]

@@ -2,14 +2,15 @@
 //! it is to be.
 
 use super::{ModifyPlan, RowExprs, TriggerPlan};
-use crate::catalog::{CatalogSnapshot, TableDescriptor, Trigger};
-use crate::ir::expand::expand_ranges;
-use crate::ir::{Expr, ExprKind, FromIndex, Query, TABLE_OID, rewrite};
 use crate::plan::QueryPlan;
-use crate::privilege::need::functions_to_check;
-use crate::types::Datum;
-use crate::words::TriggerTiming;
-use crate::{Oid, Result, SqlError, bind, syntax};
+use sql_bind::bind;
+use sql_catalog::catalog::{CatalogSnapshot, TableDescriptor, Trigger};
+use sql_catalog::ir::expand::expand_ranges;
+use sql_catalog::ir::{Expr, ExprKind, FromIndex, Query, TABLE_OID, rewrite};
+use sql_catalog::privilege::need::functions_to_check;
+use sql_syntax::words::TriggerTiming;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError};
 use std::sync::Arc;
 
 impl ModifyPlan {
@@ -42,7 +43,7 @@ pub fn plans(
             reads_tableoid: body.contains("tableoid"),
         };
         if let Some(text) = &trigger.condition {
-            let query = syntax::with_expression(text, |tree| {
+            let query = sql_syntax::with_expression(text, |tree| {
                 bind::trigger_condition(catalog, table, text, tree, Oid::NONE)
             })?;
             plan.calls = query.targets.iter().flat_map(|it| functions_to_check(catalog, &it.expr)).collect();

@@ -1,9 +1,10 @@
 //! Finds the columns that an UPDATE or DELETE can leave unfetched where they are stored out of line.
 
+use sql_catalog::catalog::{CatalogSnapshot, ColumnMap};
+use sql_catalog::ir::{CheckedRow, Expr, ModifyKind};
+
 use super::by_query::{TARGET, columns_of};
 use super::{ModifyPlan, RowCompiler};
-use crate::catalog::{CatalogSnapshot, ColumnMap};
-use crate::ir::{CheckedRow, Expr, ModifyKind};
 
 /// Takes the columns that an expression reads of the target out of `unread`.
 pub(super) fn remove_read(unread: &mut Vec<usize>, expr: &Expr) {

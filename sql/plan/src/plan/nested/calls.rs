@@ -4,11 +4,12 @@
 //! A stable call may be wherever a subquery may, and in FROM if it returns a set. A volatile one may be in WHERE and the select
 //! list of the outermost query, which are evaluated one row at a time, up to the limit.
 
+use sql_catalog::catalog::{CatalogSnapshot, stored_functions};
+use sql_catalog::ir::{CastKind, Distinct, Expr, ExprKind, FromKind, Properties, Query, Rewrite, rewrite};
+use sql_types::Oid;
+use sql_types::registry::Registry;
+
 use super::has_subplan;
-use crate::Oid;
-use crate::catalog::{CatalogSnapshot, stored_functions};
-use crate::ir::{CastKind, Distinct, Expr, ExprKind, FromKind, Properties, Query, Rewrite, rewrite};
-use crate::registry::Registry;
 
 /// What a plan's calls mean for a restart in the batch executor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,9 +1,10 @@
 //! The system columns of system catalogs, which are constants.
 
+use sql_catalog::ir::{ColumnRef, Expr, ExprKind, FromIndex, FromKind, Query, TABLE_OID, XMIN, rewrite};
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result};
+
 use super::from::{ItemKind, Open};
-use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex, FromKind, Query, TABLE_OID, XMIN, rewrite};
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result};
 
 /// The rows of a system catalog have the catalog's number, and the first transaction's.
 pub(super) fn settle_system_columns(query: &mut Query, open: &mut [Open]) -> Result<()> {

@@ -1,13 +1,14 @@
 //! WITH queries become subqueries of their readers. A recursive one keeps a WITH of its own there.
 
-use crate::Oid;
-use crate::Result;
-use crate::catalog::CatalogSnapshot;
-use crate::ir::{
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::ir::{
     Cte, CteBody, Expr, ExprKind, FromEntry, FromKind, MAX_COPIED_NODES, Query, Rewrite, rewrite,
 };
+use sql_types::Oid;
+use sql_types::Result;
+use sql_types::types::{Datum, TypeRef};
+
 use crate::plan::key_subquery::readers;
-use crate::types::{Datum, TypeRef};
 
 /// Queries that the copies of one statement may have: WITH queries that read each other twice double with each step.
 const MAX_COPIED: usize = 256;

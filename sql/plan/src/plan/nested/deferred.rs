@@ -1,12 +1,13 @@
 //! Columns that only the select list reads are decoded last: after the joins, the subqueries, the sort and the limit have dropped
 //! most rows. Large values that are only tested for null are not fetched at all.
 
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::ir::{Distinct, Expr, ExprKind, Query};
+use sql_types::Result;
+
 use super::equality::slot;
 use super::from::{ItemKind, Join};
 use super::has_subplan;
-use crate::Result;
-use crate::catalog::CatalogSnapshot;
-use crate::ir::{Distinct, Expr, ExprKind, Query};
 use crate::plan::null_test::for_each_null_tested;
 use crate::table::TableCodec;
 

@@ -1,12 +1,13 @@
 //! Equalities that can be hashed, and the equivalence classes that they form: from `a = b AND b = 5` follows `a = 5`.
 
-use crate::Oid;
-use crate::catalog::CatalogSnapshot;
-use crate::ir::{CastKind, Expr, ExprKind};
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::ir::{CastKind, Expr, ExprKind};
+use sql_types::Oid;
+use sql_types::registry::Registry;
+use sql_types::types::TypeRef;
+
 use crate::plan::order::is_sortable;
 use crate::plan::table_read::{comparable, has_volatile};
-use crate::registry::Registry;
-use crate::types::TypeRef;
 
 /// Members of a class whose pairs are all derived; a larger class keeps the equalities that were written.
 const MAX_MEMBERS: usize = 8;

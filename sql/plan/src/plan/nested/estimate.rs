@@ -2,6 +2,10 @@
 //!
 //! A query with a limit is searched twice: for all its rows, and for plans that give the first ones in order.
 
+use sql_bind::bind::{conjuncts_of, same_expr};
+use sql_catalog::ir::{Distinct, Expr, Query};
+use sql_types::Result;
+
 use super::from::Join;
 use super::order::Search;
 use super::path::{EQUAL, distinct};
@@ -9,9 +13,6 @@ use super::planner::{Cost, Demand, Planner};
 use super::source::JoinStep;
 use super::step::Steps;
 use super::subplans::{NestedSubPlan, SubPlanKind};
-use crate::Result;
-use crate::bind::{conjuncts_of, same_expr};
-use crate::ir::{Distinct, Expr, Query};
 use crate::plan::cost::{BATCH_APPLY, BATCH_REQUEST, BATCH_ROW, ROW};
 use crate::plan::nearest::distance_key;
 use crate::plan::pull_up::count;

@@ -2,18 +2,18 @@
 
 use super::calls::has_call;
 use super::{all_of, has_subplan};
-use crate::bind::conjuncts_of;
-use crate::catalog::{CatalogSnapshot, Descriptor};
-use crate::ir::{
+use crate::plan::select::wanted_columns;
+use crate::plan::table_read::{choose, slot_of};
+use crate::table::TableCodec;
+use sql_bind::bind::conjuncts_of;
+use sql_catalog::catalog::{CatalogSnapshot, Descriptor};
+use sql_catalog::ir::{
     Aggregate, CastKind, Distinct, Expr, ExprKind, FromIndex, FromItem, FromKind, Query, SortKey, Subquery,
     SubqueryId, SubqueryKind, Target, rewrite,
 };
-use crate::plan::select::wanted_columns;
-use crate::plan::table_read::{choose, slot_of};
-use crate::registry::Registry;
-use crate::table::TableCodec;
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result};
+use sql_types::registry::Registry;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result};
 use std::sync::Arc;
 
 /// Puts subqueries for single rows in place of such calls, if a query over one table calls nothing else.

@@ -1,5 +1,15 @@
 //! FROM and WHERE as a list of items and a list of predicates, with a place in the row for each column that is read.
 
+use sql_bind::bind::conjuncts_of;
+use sql_catalog::catalog::{CatalogSnapshot, Descriptor};
+use sql_catalog::ir::{
+    CTID, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, JoinKind, Query, ROW_KEY, Rewrite,
+    RowLock, TABLE_OID, XMIN, rewrite,
+};
+use sql_types::registry::Registry;
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result};
+
 use super::calls::{has_call, is_indexed, is_pinned};
 use super::catalog_columns::settle_system_columns;
 use super::deferred::Deferred;
@@ -8,18 +18,9 @@ use super::full_join::{has_full_join, isolate};
 use super::lift::{guard, lift, lift_guarded, subjects};
 use super::semi_join::semi_join;
 use super::{all_of, has_subplan, parameter};
-use crate::bind::conjuncts_of;
-use crate::catalog::{CatalogSnapshot, Descriptor};
-use crate::ir::{
-    CTID, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, JoinKind, Query, ROW_KEY, Rewrite,
-    RowLock, TABLE_OID, XMIN, rewrite,
-};
 use crate::plan::nearest::distance_key;
 use crate::plan::pull_up::{enclose, expand_joins, reduce_outer_joins};
 use crate::plan::{BlockSample, guards_first};
-use crate::registry::Registry;
-use crate::types::TypeRef;
-use crate::{Oid, Result};
 
 /// A set of items, by their positions.
 pub(super) type Items = u64;
@@ -429,7 +430,7 @@ fn for_all(query: &mut Query, open: &mut [Open], change: rewrite::Change<'_>) ->
 }
 
 /// The places in the row that an item reads. `ctes`: those of its query.
-fn reads_of_entry(entry: &FromEntry, ctes: &[crate::ir::Cte]) -> Vec<usize> {
+fn reads_of_entry(entry: &FromEntry, ctes: &[sql_catalog::ir::Cte]) -> Vec<usize> {
     let mut reads = vec![];
     match &entry.kind {
         FromKind::Subquery { query, .. } => add_reads(query, &mut reads),

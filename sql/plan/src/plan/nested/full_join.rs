@@ -1,7 +1,8 @@
 //! A FULL JOIN is the whole FROM of its query, and each side is one item. No predicate can then move below it by mistake.
 
-use crate::Result;
-use crate::ir::{FromIndex, FromItem, JoinKind, Query};
+use sql_catalog::ir::{FromIndex, FromItem, JoinKind, Query};
+use sql_types::Result;
+
 use crate::plan::pull_up::enclose;
 
 /// Makes subqueries of a query's full joins, or of the sides if there is nothing else in FROM. Returns whether that is so.

@@ -5,12 +5,12 @@
 
 use super::{constant, parameter, sort_keys};
 use crate::expr::Compiled;
-use crate::ir::rewrite::{self, fingerprint};
-use crate::ir::{Expr, ExprKind, Query};
 use crate::plan::grouping::grouping_value;
 use crate::plan::order::CallOrder;
-use crate::types::TypeRef;
-use crate::{Oid, Result};
+use sql_catalog::ir::rewrite::{self, fingerprint};
+use sql_catalog::ir::{Expr, ExprKind, Query};
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result};
 use std::ops::Range;
 
 #[derive(Debug)]

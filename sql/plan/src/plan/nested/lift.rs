@@ -1,15 +1,16 @@
 //! A subquery or a stable call that a column is compared with, or that a function in FROM gets, is an item of FROM itself: one row with its
 //! result. It is read before the item that uses it, so that its value can choose keys and partitions.
 
-use super::calls::{has_call, is_call};
-use super::path::is_one_row;
-use super::{all_of, has_subplan};
-use crate::Result;
-use crate::catalog::CatalogSnapshot;
-use crate::ir::{
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::ir::{
     CastKind, Expr, ExprKind, FromEntry, FromIndex, FromKind, Query, Rewrite, Subquery, SubqueryKind, Target,
     rewrite,
 };
+use sql_types::Result;
+
+use super::calls::{has_call, is_call};
+use super::path::is_one_row;
+use super::{all_of, has_subplan};
 use crate::plan::never_fails;
 use crate::plan::pull_up::is_unique_lookup;
 

@@ -1,10 +1,11 @@
 //! Subqueries that lock rows, below a LIMIT. A subquery gives all its rows at once in the row executor, so it could lock more than
 //! the LIMIT reaches. Two forms cannot, and job queues poll with both.
 
+use sql_bind::bind::conjuncts_of;
+use sql_catalog::ir::{Expr, ExprKind, FromKind, Query, SubqueryKind, rewrite};
+use sql_types::registry::Registry;
+
 use super::from::{Item, Join};
-use crate::bind::conjuncts_of;
-use crate::ir::{Expr, ExprKind, FromKind, Query, SubqueryKind, rewrite};
-use crate::registry::Registry;
 
 /// What a query's locking subqueries require of its plan.
 #[derive(Clone, Copy, PartialEq, Eq)]

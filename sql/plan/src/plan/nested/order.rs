@@ -5,11 +5,11 @@ use super::from::{ItemKind, Items, Join};
 use super::path::{Path, distinct};
 use super::planner::{Cost, Demand, Planner};
 use super::step::{Joined, Steps};
-use crate::Result;
-use crate::ir::{Query, SortKey};
 use crate::plan::Access;
 use crate::plan::cost::{ROW, SEEK, WORTH};
 use crate::plan::select::is_scalar;
+use sql_catalog::ir::{Query, SortKey};
+use sql_types::Result;
 use std::rc::Rc;
 
 /// Plans that a round keeps, times the square of the number of items: 27 for six, which have 20 sets of one size.

@@ -11,10 +11,7 @@ use super::from::{Item, Join, Predicate};
 use super::planner::{Assumption, Cost, Planner};
 use super::source::{NestedSource, NestedTable};
 use super::{all_of, constant, sort_keys};
-use crate::Result;
-use crate::bind::{conjuncts_of, same_expr};
 use crate::expr::table_function;
-use crate::ir::{CTID, Expr, ExprKind, FromIndex, FromItem, FromKind, Query, ROW_KEY, SortKey, rewrite};
 use crate::plan::access::Access;
 use crate::plan::catalog_read::{CatalogRead, expected};
 use crate::plan::cost::{BATCH_ROW, FETCH, ROUND_TRIP, ROW, SEEK, WORTH};
@@ -23,8 +20,13 @@ use crate::plan::nearest::{as_distance, index_for};
 use crate::plan::size::{Contents, DISTINCT, rows_of_function};
 use crate::plan::table_read::{Costed, Wanted, choose, costed, depends_on_rows, sortable_keys};
 use crate::plan::{BlockSample, PartitionTreeRead};
-use crate::registry::Registry;
 use crate::table::TableCodec;
+use sql_bind::bind::{conjuncts_of, same_expr};
+use sql_catalog::ir::{
+    CTID, Expr, ExprKind, FromIndex, FromItem, FromKind, Query, ROW_KEY, SortKey, rewrite,
+};
+use sql_types::Result;
+use sql_types::registry::Registry;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -154,7 +156,7 @@ impl Request<'_> {
         };
         let (alias, columns) = (self.item.entry.alias.clone(), self.item.entry.columns.clone());
         let step = Query {
-            ranges: vec![crate::ir::FromEntry { kind, alias, columns }],
+            ranges: vec![sql_catalog::ir::FromEntry { kind, alias, columns }],
             from: vec![FromItem::Range(FromIndex(0))],
             filter: all_of(self.own_predicates()?.0),
             ..Query::default()
@@ -402,7 +404,7 @@ impl Request<'_> {
         self.path(Found { source, cost, rows, is_single: false, presorted, batch_cost }, &rest)
     }
 
-    fn catalog(&self, relation: crate::Oid) -> Result<Rc<Path>> {
+    fn catalog(&self, relation: sql_types::Oid) -> Result<Rc<Path>> {
         let (own, rest) = self.own_predicates()?;
         let (looks, rows) =
             expected(relation, FromIndex(0), &own.iter().collect::<Vec<_>>(), self.planner.catalog);

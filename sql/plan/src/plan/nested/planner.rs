@@ -1,13 +1,13 @@
 //! What the planning of one statement shares: the sizes of tables, and a bound on its own work.
 
-use crate::Result;
-use crate::catalog::CatalogSnapshot;
 use crate::expr::EvalContext;
-use crate::ir::Expr;
 use crate::plan::cost::ReaderKind;
 use crate::plan::size::Contents;
-use crate::statistics::StatisticsStore;
 use crate::table::{TableCodec, VectorIndex};
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::ir::Expr;
+use sql_catalog::statistics::StatisticsStore;
+use sql_types::Result;
 use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 use txn::ReadView;

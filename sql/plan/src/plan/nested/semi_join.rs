@@ -1,11 +1,12 @@
 //! `[NOT] IN (SELECT …)` and `[NOT] EXISTS` among the conjuncts of WHERE become items of FROM, so that the search for the join order
 //! places them.
 
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::ir::{ColumnRef, Expr, ExprKind, FromEntry, FromIndex, Query, Rewrite};
+use sql_types::Result;
+
 use super::from::{ItemKind, Open};
 use super::has_subplan;
-use crate::Result;
-use crate::catalog::CatalogSnapshot;
-use crate::ir::{ColumnRef, Expr, ExprKind, FromEntry, FromIndex, Query, Rewrite};
 use crate::plan::decorrelate::{Decorrelated, SemiJoin, not_null_range};
 use crate::plan::{needs_guards, ranges_read};
 

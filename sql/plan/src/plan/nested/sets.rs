@@ -1,10 +1,10 @@
 //! Functions that return sets in a select list: their rows are those of functions in FROM, side by side.
 
-use crate::Result;
-use crate::ir::{
+use sql_catalog::ir::{
     ColumnRef, Distinct, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind, Query,
     TableFunction, rewrite,
 };
+use sql_types::Result;
 
 /// Moves such calls to FROM, behind everything else. Calls inside calls, and those above groups, stay.
 pub(super) fn move_to_from(query: &mut Query) -> Result<()> {

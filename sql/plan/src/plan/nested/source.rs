@@ -3,13 +3,13 @@
 use super::NestedQuery;
 use super::deferred::Deferred;
 use super::planner::Cost;
-use crate::Oid;
 use crate::expr::{Compiled, SetFunction};
-use crate::ir::{CTID, Expr, GivenSlot, Query, RowLock, XMIN};
 use crate::plan::PartitionTreeRead;
 use crate::plan::access::TableRead;
 use crate::plan::catalog_read::CatalogRead;
 use crate::plan::order::CallOrder;
+use sql_catalog::ir::{CTID, Expr, GivenSlot, Query, RowLock, XMIN};
+use sql_types::Oid;
 use std::sync::Arc;
 
 /// Joins the rows so far with one more item.

@@ -8,12 +8,12 @@ use super::path::{Path, Paths, PlannedSubqueries, Request, work_tables};
 use super::planner::{Cost, Planner};
 use super::source::{HashJoin, JoinStep, NestedSource, StepKind};
 use super::{all_of, constant};
-use crate::Result;
-use crate::bind::conjuncts_of;
 use crate::expr::Compiled;
-use crate::ir::{Expr, ExprKind, FromKind, Query, SortKey, rewrite};
 use crate::plan::cost::{BATCH_APPLY, BATCH_PAIR, ROW, ReaderKind};
 use rustc_hash::FxHashMap;
+use sql_bind::bind::conjuncts_of;
+use sql_catalog::ir::{Expr, ExprKind, FromKind, Query, SortKey, rewrite};
+use sql_types::Result;
 use std::rc::Rc;
 
 /// The selectivity of a predicate of WHERE on an optional item, and of an anti-join.

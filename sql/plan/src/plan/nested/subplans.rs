@@ -1,22 +1,23 @@
 //! Subqueries and calls in expressions: their results are parameters behind the columns of the outer row.
 
+use sql_bind::bind::conjuncts_of;
+use sql_catalog::ir::rewrite::{self, GuardedSubquery};
+use sql_catalog::ir::{Expr, ExprKind, Query, RowCompareOp, SubqueryId, SubqueryKind};
+use sql_types::registry::Registry;
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result, SqlError};
+
 use super::calls::{has_known_guards, is_call, is_pinned};
 use super::equality::sides;
 use super::path::{EQUAL, inner_query};
 use super::planner::{Cost, Demand, Planner};
 use super::source::InnerQuery;
 use super::{NestedQuery, constant, parameter};
-use crate::bind::conjuncts_of;
 use crate::expr::{Compiled, row_comparison};
-use crate::ir::rewrite::{self, GuardedSubquery};
-use crate::ir::{Expr, ExprKind, Query, RowCompareOp, SubqueryId, SubqueryKind};
 use crate::plan::cost::CALL;
 use crate::plan::order::is_sortable;
 use crate::plan::table_read::comparable;
 use crate::plan::{CallPlan, conjunction};
-use crate::registry::Registry;
-use crate::types::TypeRef;
-use crate::{Oid, Result, SqlError};
 
 /// A subquery or a call that is evaluated per row.
 #[derive(Debug)]

@@ -1,14 +1,15 @@
 //! UNION: the rows of one query after those of another, as one item of FROM. INTERSECT and EXCEPT group these rows, and keep a
 //! group by the sides that it has rows of.
 
-use crate::Oid;
-use crate::catalog::CatalogSnapshot;
-use crate::ir::{
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::ir::{
     Aggregate, ColumnRef, Distinct, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind,
     Query, SetOp, SetOpKind, Target,
 };
+use sql_types::Oid;
+use sql_types::types::{Datum, TypeRef};
+
 use crate::plan::order::is_sortable;
-use crate::types::{Datum, TypeRef};
 
 const BOOL_AND: Oid = Oid(2517);
 const BOOL_OR: Oid = Oid(2518);

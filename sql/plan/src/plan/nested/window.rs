@@ -1,12 +1,13 @@
 //! Window functions in the row executor.
 
+use sql_catalog::ir::{Expr, ExprKind, FrameBound, FrameMode, Query, WindowCall, rewrite};
+use sql_types::Result;
+
 use super::{constant, has_subplan, parameter};
 use crate::expr::Compiled;
-use crate::ir::{Expr, ExprKind, FrameBound, FrameMode, Query, WindowCall, rewrite};
 use crate::plan::frame;
 use crate::plan::pull_up::count;
 use crate::plan::window::{DistinctCall, What, WindowWork};
-use crate::{Result, functions};
 
 /// The calls over one window. Their results are behind everything else that a row has.
 #[derive(Debug)]
@@ -20,7 +21,7 @@ pub struct WindowPlan {
 pub(super) fn is_supported(call: &WindowCall, query: &Query) -> bool {
     let Some(window) = query.windows.get(call.window as usize) else { return false };
     let is_known = match call.is_aggregate {
-        true => functions::aggregate(call.function).is_some(),
+        true => sql_functions::aggregate(call.function).is_some(),
         false => What::of(call.function).is_some(),
     };
     let fits = |bound: &FrameBound| match bound {
@@ -49,7 +50,7 @@ pub(super) fn take_windows(query: &mut Query, known: usize) -> Result<Vec<Window
         return Ok(vec![]);
     }
     let calls = DistinctCall::all_of(query)?;
-    let kernel_of = |call: &WindowCall| Ok(functions::aggregate(call.function).cloned());
+    let kernel_of = |call: &WindowCall| Ok(sql_functions::aggregate(call.function).cloned());
     let mut plans = vec![];
     for calls in calls.chunk_by(|a, b| a.call.window == b.call.window) {
         let spec = &query.windows[calls[0].call.window as usize];

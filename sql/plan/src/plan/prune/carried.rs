@@ -1,8 +1,9 @@
 //! Transitive predicates across a join: from `a.day = b.day AND a.day > x` follows `b.day > x`. They serve to rule out child
 //! tables, and are not evaluated on rows.
 
+use sql_catalog::ir::{ColumnRef, Expr, ExprKind, FromIndex, rewrite};
+
 use super::clause::Op;
-use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex, rewrite};
 use crate::plan::table_read::depends_on_rows;
 
 /// Equalities that are followed; more would cost more than they save.

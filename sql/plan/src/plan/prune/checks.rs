@@ -2,12 +2,12 @@
 
 use super::clause::{Op, Operand, Predicate, Test, Values};
 use super::scale::{Scaled, is_same_order, scaled};
-use crate::bind::bind_stored_expr;
-use crate::catalog::TableDescriptor;
 use crate::expr::EvalContext;
-use crate::ir::{Expr, ExprKind, FromIndex};
-use crate::types;
-use crate::{Oid, Result};
+use sql_bind::bind::bind_stored_expr;
+use sql_catalog::catalog::TableDescriptor;
+use sql_catalog::ir::{Expr, ExprKind, FromIndex};
+use sql_types::types;
+use sql_types::{Oid, Result};
 use std::cmp::Ordering;
 use std::sync::Arc;
 

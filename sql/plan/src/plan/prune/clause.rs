@@ -1,12 +1,14 @@
 //! What a predicate says of single columns and expressions: comparisons with values that need no row, under AND and OR.
 
-use crate::Oid;
-use crate::catalog::CatalogSnapshot;
 use crate::expr::{Compiled, EvalContext, compile};
-use crate::ir::{ArrayElementCast, BoolTest, CastKind, Expr, ExprKind, FromIndex, RowCompareOp, rewrite};
 use crate::plan::table_read::depends_on_rows;
-use crate::registry::{Registry, Volatility};
-use crate::types::{Datum, TypeRef};
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::ir::{
+    ArrayElementCast, BoolTest, CastKind, Expr, ExprKind, FromIndex, RowCompareOp, rewrite,
+};
+use sql_types::Oid;
+use sql_types::registry::{Registry, Volatility};
+use sql_types::types::{Datum, TypeRef};
 use std::cmp::Ordering;
 
 /// A predicate over one range, before its values are known.

@@ -3,15 +3,15 @@
 use super::clause::{Op, Predicate, Test, bare};
 use super::scale::{Scaled, is_same_order, scaled};
 use super::slots::{Side, SlotSet, Slots};
-use crate::bind::same_over;
-use crate::catalog::{CatalogSnapshot, ColumnMap};
 use crate::expr::EvalContext;
-use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex, SortKey};
 use crate::plan::partition_tree_read::in_child_table;
 use crate::table::{Bounds, IndexSource, KeyPart, KeyValues};
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError};
 use smallvec::SmallVec;
+use sql_bind::bind::same_over;
+use sql_catalog::catalog::{CatalogSnapshot, ColumnMap};
+use sql_catalog::ir::{ColumnRef, Expr, ExprKind, FromIndex, SortKey};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError};
 use std::sync::Arc;
 
 /// A partitioned table of the partition tree, as one predicate sees it.

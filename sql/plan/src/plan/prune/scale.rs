@@ -1,10 +1,11 @@
 //! Where a value lies among those of a key, which may be of another type.
 
-use crate::Oid;
+use sql_catalog::ir::{CastKind, Expr, ExprKind};
+use sql_types::Oid;
+use sql_types::registry::Registry;
+use sql_types::types::{Datum, TypeRef};
+
 use crate::expr::{EvalContext, compile};
-use crate::ir::{CastKind, Expr, ExprKind};
-use crate::registry::Registry;
-use crate::types::{Datum, TypeRef};
 
 /// Microseconds.
 const DAY: i64 = 86_400_000_000;

@@ -3,13 +3,13 @@
 //! With `n` ranges or listed values, slot `2i + 1` is the one numbered `i`, the even slots are the gaps around them, and slot
 //! `2n + 1` has the keys with a null. Under HASH each partition is a slot.
 
-use crate::catalog::{CatalogSnapshot, RangeEdge};
 use crate::expr::EvalContext;
 use crate::table::{Bounds, KeyRange, Partitions};
-use crate::types::{self, Datum};
-use crate::{Oid, Result};
 use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
+use sql_catalog::catalog::{CatalogSnapshot, RangeEdge};
+use sql_types::types::{self, Datum};
+use sql_types::{Oid, Result};
 use std::cmp::Ordering;
 use std::ops::Range;
 use std::sync::Arc;

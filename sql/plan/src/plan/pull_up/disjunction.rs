@@ -1,11 +1,12 @@
 //! What all arms of an OR imply becomes a conjunct of its own, which can be a join key or an index bound:
 //! `(k AND a) OR (k AND b)` is `k AND (a OR b)`, and `(t.x = 1 AND u.y = 2) OR (t.x = 3 AND u.y = 4)` implies `t.x = 1 OR t.x = 3`.
 
-use crate::Oid;
-use crate::bind::{conjuncts_of, same_expr};
-use crate::ir::{Expr, ExprKind, FromIndex, FromItem, Query, Rewrite, rewrite};
+use sql_bind::bind::{conjuncts_of, same_expr};
+use sql_catalog::ir::{Expr, ExprKind, FromIndex, FromItem, Query, Rewrite, rewrite};
+use sql_types::Oid;
+use sql_types::types::TypeRef;
+
 use crate::plan::nested::all_of;
-use crate::types::TypeRef;
 
 /// Conjuncts of the first arm that are looked for in the others.
 const MAX_CANDIDATES: usize = 32;

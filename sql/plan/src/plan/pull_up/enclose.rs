@@ -1,8 +1,8 @@
 //! The reverse of a pull-up: items of FROM become a subquery.
 
-use crate::Result;
-use crate::ir::expand::expand_ranges;
-use crate::ir::{ColumnRef, Expr, ExprKind, FromEntry, FromIndex, FromKind, Query, Target, rewrite};
+use sql_catalog::ir::expand::expand_ranges;
+use sql_catalog::ir::{ColumnRef, Expr, ExprKind, FromEntry, FromIndex, FromKind, Query, Target, rewrite};
+use sql_types::Result;
 
 /// Leaves only columns of tables and subqueries in a query's expressions, as `enclose` requires.
 pub fn expand_joins(query: &mut Query) -> Result<()> {

@@ -1,13 +1,14 @@
 //! Join removal: a LEFT JOIN changes nothing if no column of its right side is read, and a row has one match at most.
 
-use super::{CancelCheck, count, expand_joins, for_each_reference};
-use crate::Result;
-use crate::bind::{conjuncts_of, same_expr};
-use crate::catalog::CatalogSnapshot;
-use crate::ir::{
+use sql_bind::bind::{conjuncts_of, same_expr};
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::ir::{
     CastKind, Distinct, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, JoinKind, Query, Rewrite,
     rewrite,
 };
+use sql_types::Result;
+
+use super::{CancelCheck, count, expand_joins, for_each_reference};
 use crate::plan::nested::sides;
 use crate::plan::table_read::comparable;
 

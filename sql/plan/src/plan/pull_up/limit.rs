@@ -1,17 +1,18 @@
 //! LIMIT goes below window functions that look at most a fixed number of rows beyond the current one and its peers, in the query's
 //! own order. So does the limit that a predicate on `row_number()` or `rank()` implies, if they do not look ahead at all.
 
-use super::enclose::{enclose, expand_joins};
-use crate::bind::same_expr;
-use crate::catalog::CatalogSnapshot;
-use crate::ir::{
+use sql_bind::bind::same_expr;
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::ir::{
     CastKind, ColumnRef, Distinct, Expr, ExprKind, FrameBound, FrameMode, FromIndex, FromItem, FromKind,
     Query, Rewrite, SortKey, WindowCall, rewrite,
 };
+use sql_types::registry::Registry;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result};
+
+use super::enclose::{enclose, expand_joins};
 use crate::plan::nested::has_subplan;
-use crate::registry::Registry;
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result};
 
 /// `btint8cmp`.
 const COMPARE_INT8: Oid = Oid(842);

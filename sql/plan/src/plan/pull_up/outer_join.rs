@@ -1,11 +1,12 @@
 //! Outer joins become inner ones where a predicate above them rejects the rows that they add.
 
-use crate::bind::conjuncts_of;
-use crate::ir::{
+use sql_bind::bind::conjuncts_of;
+use sql_catalog::ir::{
     BoolTest, CastKind, Expr, ExprKind, FromIndex, FromItem, JoinKind, Query, RowCompareOp, SubqueryKind,
 };
+use sql_types::registry::Registry;
+
 use crate::plan::null_test::has_base_type;
-use crate::registry::Registry;
 
 pub(in crate::plan) fn reduce_outer_joins(query: &mut Query) {
     let required = query.filter.as_ref().map_or_else(Vec::new, required_by);
@@ -83,6 +84,6 @@ fn nulled_by(e: &Expr) -> Vec<FromIndex> {
     }
 }
 
-fn is_strict(function: crate::Oid) -> bool {
+fn is_strict(function: sql_types::Oid) -> bool {
     Registry::get().proc(function).is_some_and(|row| row.strict)
 }

@@ -1,16 +1,17 @@
 //! Subqueries in FROM that could not be merged get the predicates on them: to choose their keys by, and to do nothing for a row
 //! that a predicate rejects. Below groups, windows and DISTINCT go only those that reject whole groups or partitions.
 
-use super::limit::push_rank_limit;
-use super::{CancelCheck, FromPosition, both, place_of};
-use crate::Result;
-use crate::bind::{conjuncts_of, runs_statements, same_expr};
-use crate::catalog::CatalogSnapshot;
-use crate::functions::document;
-use crate::ir::{
+use sql_bind::bind::{conjuncts_of, runs_statements, same_expr};
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::ir::{
     Distinct, Expr, ExprKind, FromIndex, FromItem, FromKind, JoinKind, Query, Rewrite, SetOpKind,
     SubqueryKind, can_substitute, rewrite,
 };
+use sql_functions::document;
+use sql_types::Result;
+
+use super::limit::push_rank_limit;
+use super::{CancelCheck, FromPosition, both, place_of};
 use crate::plan::carried_to;
 use crate::plan::nested::all_of;
 use crate::plan::table_read::{comparable, depends_on_rows};

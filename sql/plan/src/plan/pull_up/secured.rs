@@ -2,11 +2,12 @@
 //! check the policies again on a row that has changed. In place of the barrier, each predicate that could leak a hidden row
 //! becomes `CASE WHEN policies THEN predicate END`.
 
+use sql_bind::bind::{conjuncts_of, distinct_conjuncts};
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::ir::{Expr, ExprKind, FromIndex, FromKind, Query, Rewrite, RowLock, Target, rewrite};
+use sql_types::Result;
+
 use super::{FromPosition, expand_joins, merge, place_of};
-use crate::Result;
-use crate::bind::{conjuncts_of, distinct_conjuncts};
-use crate::catalog::CatalogSnapshot;
-use crate::ir::{Expr, ExprKind, FromIndex, FromKind, Query, Rewrite, RowLock, Target, rewrite};
 use crate::plan::is_true;
 use crate::plan::nested::all_of;
 

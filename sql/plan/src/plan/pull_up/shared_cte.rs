@@ -3,13 +3,13 @@
 
 use super::push_down::{predicates_of, push_into, push_predicates};
 use super::{FromPosition, place_of};
-use crate::bind::same_expr;
-use crate::catalog::CatalogSnapshot;
-use crate::info::SessionInfo;
-use crate::ir::{CteBody, Expr, ExprKind, FromIndex, FromKind, Query, Rewrite, rewrite};
 use crate::plan::nested::all_of;
-use crate::types::TypeRef;
-use crate::{Oid, Result};
+use sql_bind::bind::same_expr;
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::ir::{CteBody, Expr, ExprKind, FromIndex, FromKind, Query, Rewrite, rewrite};
+use sql_state::info::SessionInfo;
+use sql_types::types::TypeRef;
+use sql_types::{Oid, Result};
 use std::collections::BTreeMap;
 
 /// The predicates of one reader by their column, over range 0.

@@ -1,11 +1,12 @@
 //! Selectivity of `@>`, `&&` and `= ANY` on an array column, from the statistics of its elements.
 
+use sql_catalog::ir::{Expr, ExprKind};
+use sql_catalog::statistics::TARGET;
+use sql_types::registry::Registry;
+use sql_types::types::Datum;
+
 use super::Contents;
-use crate::ir::{Expr, ExprKind};
-use crate::registry::Registry;
-use crate::statistics::TARGET;
 use crate::table::Operator;
-use crate::types::Datum;
 
 impl Contents<'_> {
     /// `None`: it is another predicate, or nothing is known.

@@ -2,19 +2,19 @@
 
 use super::join::{ItemSizes, UNKNOWN_ROWS, rows_of_item, share_joined};
 use super::{Contents, TableSize, UNEQUAL, rows_of};
-use crate::Result;
-use crate::bind::conjuncts_of;
 use crate::expr::{EvalContext, compile};
-use crate::ir::{
-    ColumnRef, CteBody, Distinct, Expr, ExprKind, FromIndex, FromKind, Query, SetOpKind, TableFunction,
-};
 use crate::plan::pull_up::count;
 use crate::plan::table_read::depends_on_rows;
 use crate::plan::{Sizes, has_subquery, ranges_read, take_inner_predicates};
-use crate::registry::Registry;
 use crate::table::TableCodec;
-use crate::types::Datum;
-use crate::types::datetime::interval;
+use sql_bind::bind::conjuncts_of;
+use sql_catalog::ir::{
+    ColumnRef, CteBody, Distinct, Expr, ExprKind, FromIndex, FromKind, Query, SetOpKind, TableFunction,
+};
+use sql_types::Result;
+use sql_types::registry::Registry;
+use sql_types::types::Datum;
+use sql_types::types::datetime::interval;
 use std::collections::BTreeMap;
 
 /// Queries inside each other that are looked into. Each is sized again for all those around it.

@@ -1,11 +1,11 @@
 //! The sizes of joins, from the equalities between their items.
 
 use super::{DISTINCT, TableSize};
-use crate::bind::conjuncts_of;
-use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex, FromItem, JoinKind};
 use crate::plan::{has_subquery, has_volatile, ranges_read};
-use crate::registry::Registry;
 use rustc_hash::FxHashMap;
+use sql_bind::bind::conjuncts_of;
+use sql_catalog::ir::{ColumnRef, Expr, ExprKind, FromIndex, FromItem, JoinKind};
+use sql_types::registry::Registry;
 use std::collections::BTreeMap;
 
 /// Rows of an item that nothing is known of.

@@ -2,19 +2,19 @@
 //! that take microseconds call this.
 
 use super::{Contents, EQUAL, INDEXED, UNEQUAL, UNKNOWN_LIST};
-use crate::bind::conjuncts_of;
 use crate::expr::compile;
-use crate::functions::args::bytes;
-use crate::functions::document::bounds::Interval;
-use crate::ir::{Expr, ExprKind, rewrite};
 use crate::plan::TermSearch;
 use crate::plan::access::{Access, Edge, Inclusive, KeyItems, KeyList, RangeBound};
 use crate::plan::operand::{Bound, End};
 use crate::plan::path_scan::{PathScan, are_points};
-use crate::statistics::{ColumnStatistics, Equality};
 use crate::table::IndexSource;
-use crate::types::Datum;
 use smallvec::SmallVec;
+use sql_bind::bind::conjuncts_of;
+use sql_catalog::ir::{Expr, ExprKind, rewrite};
+use sql_catalog::statistics::{ColumnStatistics, Equality};
+use sql_functions::args::bytes;
+use sql_functions::document::bounds::Interval;
+use sql_types::types::Datum;
 use std::ops;
 
 #[derive(Clone, Copy, Debug)]

@@ -1,16 +1,16 @@
 //! Selectivity estimates: the fraction of a table's rows for which predicates are true.
 
 use super::{Contents, EQUAL, OTHER, UNEQUAL, range_of};
-use crate::Oid;
-use crate::bind::conjuncts_of;
 use crate::expr::compile;
-use crate::ir::{CastKind, Expr, ExprKind, rewrite};
 use crate::plan::table_read::{comparable, depends_on_rows, has_volatile};
-use crate::registry::Registry;
-use crate::statistics::{ColumnStatistics, Equality};
 use crate::table::{IndexPart, IndexSource};
-use crate::types::Datum;
-use crate::types::datetime::MICROS_PER_DAY;
+use sql_bind::bind::conjuncts_of;
+use sql_catalog::ir::{CastKind, Expr, ExprKind, rewrite};
+use sql_catalog::statistics::{ColumnStatistics, Equality};
+use sql_types::Oid;
+use sql_types::registry::Registry;
+use sql_types::types::Datum;
+use sql_types::types::datetime::MICROS_PER_DAY;
 use std::collections::BTreeMap;
 use std::ops::Bound;
 

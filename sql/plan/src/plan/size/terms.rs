@@ -1,10 +1,11 @@
 //! Selectivity of the searches of an inverted index, from the statistics of its terms.
 
+use sql_catalog::ir::{Expr, ExprKind};
+use sql_catalog::statistics::TermStatistics;
+use sql_types::registry::Registry;
+
 use super::{Contents, INDEXED, range_of};
-use crate::ir::{Expr, ExprKind};
 use crate::plan::TermSearch;
-use crate::registry::Registry;
-use crate::statistics::TermStatistics;
 use crate::table::{IndexCodec, Search};
 
 impl Contents<'_> {

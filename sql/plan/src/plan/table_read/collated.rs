@@ -1,9 +1,10 @@
 //! Matches a query with the collation keys of an index (`table::collated`).
 
+use sql_bind::bind::{is_text, same_over};
+use sql_catalog::ir::{CastKind, Expr, ExprKind};
+use sql_types::Oid;
+
 use super::{Choice, Chooser, Part, PartSource};
-use crate::Oid;
-use crate::bind::{is_text, same_over};
-use crate::ir::{CastKind, Expr, ExprKind};
 
 impl Chooser<'_> {
     /// Whether an expression of the query is the collation key that a column holds.

@@ -1,11 +1,12 @@
 //! Access paths that are made of others: the union for a predicate under OR whose arms each have one, and the intersection of two
 //! indexes.
 
+use sql_bind::bind::conjuncts_of;
+use sql_catalog::ir::{Expr, ExprKind};
+use sql_types::Result;
+
 use super::range::Comparison;
 use super::{Choice, Chooser};
-use crate::Result;
-use crate::bind::conjuncts_of;
-use crate::ir::{Expr, ExprKind};
 use crate::plan::access::Access;
 
 /// ORs of one filter that are tried.

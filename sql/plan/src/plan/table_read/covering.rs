@@ -1,8 +1,9 @@
 //! Whether the entries of an index have all that a read needs (`table::covering`). A column need not be among them if only
 //! conjuncts read it that hold for each entry: those that bound the scan, and those that follow from a partial index's predicate.
 
+use sql_catalog::ir::{Expr, FromIndex};
+
 use super::Chooser;
-use crate::ir::{Expr, FromIndex};
 use crate::plan::access::{Access, TableRead};
 use crate::plan::select::wanted_columns;
 use crate::table::IndexCodec;

@@ -3,16 +3,16 @@
 
 use super::range::bound;
 use super::{Choice, Chooser, score};
-use crate::bind::conjuncts_of;
-use crate::functions::args::bytes;
-use crate::functions::document::bounds::{Bounds, Interval, intersection};
-use crate::functions::document::{Compiled, Filter, MATCH, Path, SORT_KEY, Sort};
-use crate::ir::{Expr, ExprKind, SortKey};
 use crate::plan::access::{Access, Edge, Inclusive, KeyItems, KeyList, RangeBound};
 use crate::plan::path_scan::{PathScan, are_points};
-use crate::registry::Registry;
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result};
+use sql_bind::bind::conjuncts_of;
+use sql_catalog::ir::{Expr, ExprKind, SortKey};
+use sql_functions::args::bytes;
+use sql_functions::document::bounds::{Bounds, Interval, intersection};
+use sql_functions::document::{Compiled, Filter, MATCH, Path, SORT_KEY, Sort};
+use sql_types::registry::Registry;
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result};
 use std::collections::BTreeSet;
 use std::rc::Rc;
 use storage::engine::Direction;

@@ -1,13 +1,14 @@
 //! Conjuncts that name several keys at once: `column = ANY (array)`, and predicates under OR that all name one.
 
+use sql_bind::bind::conjuncts_of;
+use sql_catalog::ir::{Expr, ExprKind};
+use sql_types::registry::Registry;
+use sql_types::{Oid, Result};
+
 use super::range::Comparison;
 use super::{Choice, Chooser, Part, comparable, depends_on_rows, score};
-use crate::bind::conjuncts_of;
-use crate::ir::{Expr, ExprKind};
 use crate::plan::access::{Access, KeyItems, KeyList};
 use crate::plan::operand::Bound;
-use crate::registry::Registry;
-use crate::{Oid, Result};
 
 impl Chooser<'_> {
     /// The best list for the first columns of a key, those of equal values before it included. `index`: whose columns

@@ -1,17 +1,18 @@
 //! Comparisons of a filter with the first columns of a key.
 
+use sql_bind::bind::{conjuncts_of, truth_test};
+use sql_catalog::ir::{CastKind, Expr, ExprKind, Rewrite, RowCompareOp};
+use sql_functions::document;
+use sql_types::registry::{Registry, TypeKind};
+use sql_types::types::{Datum, TypeRef};
+use sql_types::{Oid, Result, SqlError};
+
 use super::{Chooser, Part, comparable, depends_on_rows};
-use crate::bind::{conjuncts_of, truth_test};
 use crate::expr::compile;
-use crate::functions::document;
-use crate::ir::{CastKind, Expr, ExprKind, Rewrite, RowCompareOp};
 use crate::plan::access::{Edge, Inclusive, RangeBound};
 use crate::plan::operand::{Bound, Derivation, End};
 use crate::plan::predicate::guards_first;
 use crate::plan::prefix::PatternSyntax;
-use crate::registry::{Registry, TypeKind};
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError};
 
 /// A conjunct `operand op value` with a value that needs no row.
 #[derive(Clone)]

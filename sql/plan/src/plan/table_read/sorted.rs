@@ -1,8 +1,8 @@
 //! How far an access path gives its rows in the order of ORDER BY.
 
 use super::{Chooser, Part, PartSource, comparable};
-use crate::ir::SortKey;
 use crate::plan::access::{Access, KeyItems, KeyList};
+use sql_catalog::ir::SortKey;
 use storage::engine::Direction;
 use storage::key::{Nulls, SortOrder};
 

@@ -7,12 +7,13 @@
 //! Every operator implies that the bounding boxes overlap. The boxes that do form a rectangle on the curve's axes, and a search skips
 //! the parts of the curve outside it (BIGMIN: Tropf and Herzog, "Multidimensional Range Search in Dynamically Balanced Trees", 1981).
 
+use sql_types::types::Datum;
+use sql_types::types::cube::Cube;
+use sql_types::types::geometric::{Point, Shape};
+use sql_types::{Oid, Result, SqlError};
+
 use super::term::Term;
 use super::{Operator, Search, Side};
-use crate::types::Datum;
-use crate::types::cube::Cube;
-use crate::types::geometric::{Point, Shape};
-use crate::{Oid, Result, SqlError};
 
 const CUBE_DIMENSIONS: usize = 3;
 const MAX_AXES: usize = 2 * CUBE_DIMENSIONS;

@@ -1,16 +1,17 @@
 //! Operator classes: the terms of a value, and the terms that an operator requests.
 
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::catalog::keys::{GIST_TRGM_OPS, element_of, has_key, is_indexable_range, plain_kind_of};
+use sql_functions::args::{array, bytes, text};
+use sql_functions::trigram;
+use sql_types::types::locale::Ctype;
+use sql_types::types::textsearch::{Vector, query};
+use sql_types::types::{Datum, TypeRef, hstore, jsonb, jsonpath};
+use sql_types::{Oid, Result, SqlError};
+
 use super::term::{Hashed, Tag, Term, Terms, of_key, of_lexeme};
 use super::{Search, bounding_box, json, json_path, label_path, range, words};
-use crate::catalog::CatalogSnapshot;
-use crate::catalog::keys::{GIST_TRGM_OPS, element_of, has_key, is_indexable_range, plain_kind_of};
-use crate::functions::args::{array, bytes, text};
-use crate::functions::trigram;
 use crate::table::push_value;
-use crate::types::locale::Ctype;
-use crate::types::textsearch::{Vector, query};
-use crate::types::{Datum, TypeRef, hstore, jsonb, jsonpath};
-use crate::{Oid, Result, SqlError};
 
 /// The classes that are not the default one of their type.
 const JSONB_PATH_OPS: Oid = Oid(10_091);

@@ -2,11 +2,12 @@
 //!
 //! The terms with a common prefix of bits form a cell. A span of terms consists of at most two cells for each bit.
 
+use sql_types::types::Datum;
+use sql_types::{Oid, Result};
+
 use super::bounding_box::{Bounds, Cell, ROUNDING, TOLERANCE, bit, bound, bounds};
 use super::term::Term;
 use super::{Search, Side};
-use crate::types::Datum;
-use crate::{Oid, Result};
 
 /// The square of a gap up to this size is finite.
 const MAX_GAP: f64 = 1e150;

@@ -3,9 +3,10 @@
 //! Each scalar is a term, together with the keys of the members that lead to it; arrays on the way do not count. With
 //! `jsonb_ops` so is each text that `?` finds. A number is its sign, weight and digits, so that 1.0 is 1.
 
+use sql_types::types::json::Json;
+use sql_types::types::{Numeric, NumericSign};
+
 use super::term::{Hashed, Tag, Term, of_key};
-use crate::types::json::Json;
-use crate::types::{Numeric, NumericSign};
 
 /// The scalars of a document. One that contains it has them all.
 pub(super) fn scalars(value: &Json, found: &mut dyn FnMut(Term)) {

@@ -1,10 +1,11 @@
 //! The terms of the documents that `@?` and `@@` are true of: those of the equalities in a jsonpath.
 
+use sql_types::types::json::Json;
+use sql_types::types::jsonpath::{Expr, Operator, Step};
+
 use super::Search;
 use super::json::scalar_term;
 use super::term::{Hashed, Tag};
-use crate::types::json::Json;
-use crate::types::jsonpath::{Expr, Operator, Step};
 
 /// What holds wherever a predicate is true. `current`: the members that lead to `@`, if they are known.
 pub(super) fn of_predicate(column: u8, predicate: &Expr, current: Option<Hashed>) -> Search {

@@ -12,11 +12,12 @@
 //! The size class is the number of base-4 digits of the distance between the positions. The ranges of one class that reach a
 //! point begin within a known distance of it, so a search reads one span of terms in each class.
 
+use sql_types::types::network::Inet;
+use sql_types::types::{Bound, Datum, RangeValue};
+use sql_types::{Result, SqlError};
+
 use super::term::Term;
 use super::{Operator, Search, Side};
-use crate::types::network::Inet;
-use crate::types::{Bound, Datum, RangeValue};
-use crate::{Result, SqlError};
 
 const BITS_PER_CLASS: u32 = 2;
 const MAX_CLASS: u32 = u64::BITS / BITS_PER_CLASS;

@@ -2,10 +2,10 @@
 
 use super::Search;
 use super::term::{LEXEME_PREFIX_BYTES, Term, of_lexeme};
-use crate::functions::trigram::{self, Trigram};
-use crate::types::locale::Ctype;
-use crate::types::textsearch::Query;
+use sql_functions::trigram::{self, Trigram};
 use sql_types::regex::Substrings;
+use sql_types::types::locale::Ctype;
+use sql_types::types::textsearch::Query;
 
 /// `@@`. Weights, distances and words that must be missing are left to the check of each candidate.
 pub(super) fn matching(column: u8, query: &Query) -> Search {

@@ -1,10 +1,10 @@
 //! The bounds of a table's partitions as values, sorted for searching.
 
 use super::KeyPart;
-use crate::catalog::{CatalogSnapshot, PartitionBound, PartitionStrategy, RangeEdge};
-use crate::types::{self, Datum};
-use crate::{Oid, Result, SqlError};
 use rustc_hash::FxHashSet;
+use sql_catalog::catalog::{CatalogSnapshot, PartitionBound, PartitionStrategy, RangeEdge};
+use sql_types::types::{self, Datum};
+use sql_types::{Oid, Result, SqlError};
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 

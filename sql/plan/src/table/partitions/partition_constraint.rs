@@ -1,10 +1,10 @@
 //! Whether a row may be in a partition: every partitioned table above it would route the row to it.
 
 use super::Partitions;
-use crate::catalog::{CatalogSnapshot, ColumnMap, TableDescriptor};
 use crate::expr::EvalContext;
-use crate::types::Datum;
-use crate::{Oid, Result};
+use sql_catalog::catalog::{CatalogSnapshot, ColumnMap, TableDescriptor};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result};
 use std::sync::Arc;
 
 /// PostgreSQL's partition constraint.

@@ -7,9 +7,9 @@
 //! own row went away, the others are the position of its foreign key.
 
 use super::packed::{push_values, take_value};
-use crate::plan::ForeignKeyPlan;
-use crate::types::Datum;
-use crate::{Result, SqlError};
+use sql_plan::plan::ForeignKeyPlan;
+use sql_types::types::Datum;
+use sql_types::{Result, SqlError};
 use std::sync::Arc;
 
 /// Bytes of a full chunk.

@@ -1,7 +1,7 @@
 //! The values of a key in few bytes.
 
-use crate::types::{Datum, opaque};
-use crate::{Result, SqlError};
+use sql_types::types::{Datum, opaque};
+use sql_types::{Result, SqlError};
 
 /// The values of a key (`types::opaque`), each behind its length.
 pub fn push_values(key: &[&Datum], out: &mut Vec<u8>) {

@@ -2,10 +2,10 @@
 
 use super::ConstraintState;
 use crate::resources::Engine;
-use crate::table::IndexCodec;
-use crate::words::Deferral;
-use crate::{Oid, Result};
 use bytes::Bytes;
+use sql_plan::table::IndexCodec;
+use sql_syntax::words::Deferral;
+use sql_types::{Oid, Result};
 use std::sync::Arc;
 use txn::Key;
 

@@ -3,11 +3,11 @@
 //! Savepoints keep what was there when they were opened: the triggers form a linked list, the newest first, and a savepoint
 //! costs one pointer.
 
-use crate::plan::TriggerPlan;
 use crate::resources::bytes_of;
-use crate::table::TableCodec;
-use crate::types::Datum;
-use crate::words::TriggerEvent;
+use sql_plan::plan::TriggerPlan;
+use sql_plan::table::TableCodec;
+use sql_syntax::words::TriggerEvent;
+use sql_types::types::Datum;
 use std::sync::Arc;
 
 /// Bytes of a trigger that waits, without its rows.

@@ -2,7 +2,8 @@
 
 use super::store::{PAGE, numbers_of, page_key, pages_from, remove_pages};
 use crate::access::context::ExecContext;
-use crate::{Oid, Result, SqlError, SqlState, txn_error};
+use sql_catalog::txn_error;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use storage::engine::Direction;
 use txn::{KvBlock, LockMode, ReadView, WaitPolicy};
 

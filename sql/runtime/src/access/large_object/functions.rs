@@ -2,14 +2,14 @@
 
 use super::{bytes, missing, store};
 use crate::access::context::ExecContext;
-use crate::functions::args;
-use crate::pgcatalog::privilege;
-use crate::privilege::{as_of, default};
-use crate::registry::Registry;
-use crate::types::Datum;
-use crate::words::{ObjectKind, Privileges};
-use crate::{Oid, Result, SqlError, SqlState};
 use futures::future::BoxFuture;
+use sql_catalog::privilege::{as_of, default};
+use sql_functions::args;
+use sql_syntax::words::{ObjectKind, Privileges};
+use sql_system::pgcatalog::privilege;
+use sql_types::registry::Registry;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use store::LargeObject;
 use txn::{LockMode, ReadView};
 

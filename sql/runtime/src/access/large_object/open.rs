@@ -1,7 +1,7 @@
 //! The large object descriptors that a transaction has open.
 
 use super::functions::Mode;
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use txn::ReadView;
 
 /// Descriptors of one transaction, at most.

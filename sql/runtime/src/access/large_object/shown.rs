@@ -3,12 +3,13 @@
 use super::PG_LARGEOBJECT;
 use super::store::{self, PAGE};
 use crate::access::catalog::CatalogSource;
-use crate::bind::Names;
-use crate::catalog::builtin::Row;
-use crate::pgcatalog::KeyValues;
-use crate::pgcatalog::privilege::acl;
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState, txn_error};
+use sql_bind::bind::Names;
+use sql_catalog::catalog::builtin::Row;
+use sql_catalog::txn_error;
+use sql_system::pgcatalog::KeyValues;
+use sql_system::pgcatalog::privilege::acl;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use storage::engine::{Direction, Span};
 use txn::KvBlock;
 

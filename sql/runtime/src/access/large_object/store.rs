@@ -9,13 +9,14 @@
 //! Whoever writes pages holds the object's row, so that nobody removes it meanwhile.
 
 use crate::access::context::ExecContext;
-use crate::catalog::AclItem;
-use crate::catalog::feature::LARGE_OBJECTS_FEATURE;
-use crate::privilege::Object;
-use crate::privilege::member::has_privileges_of;
-use crate::words::ObjectKind;
-use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use serde::{Deserialize, Serialize};
+use sql_catalog::catalog::AclItem;
+use sql_catalog::catalog::feature::LARGE_OBJECTS_FEATURE;
+use sql_catalog::privilege::Object;
+use sql_catalog::privilege::member::has_privileges_of;
+use sql_catalog::txn_error;
+use sql_syntax::words::ObjectKind;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use storage::engine::{Direction, Span};
 use storage::key::{ColumnOrder, KeyReader, KeyWriter, prefix_span, table_prefix};
 use txn::{Key, KvBlock, LockMode, ReadView, WaitPolicy};

@@ -3,8 +3,9 @@
 
 use super::FETCH_BYTES;
 use super::fetch::missing_row;
-use crate::table::{IndexCodec, TableCodec};
-use crate::{Result, txn_error};
+use sql_catalog::txn_error;
+use sql_plan::table::{IndexCodec, TableCodec};
+use sql_types::Result;
 use storage::engine::{Direction, Span};
 use storage::key::prefix_end;
 use txn::{KvBlock, ReadView};

@@ -2,13 +2,14 @@
 
 use super::fetch::row_keys;
 use super::{BLOCK_BYTES, BLOCK_ROWS, Cursor, GROWTH, MIN_ROWS, ReadSource};
-use crate::expr::EvalContext;
-use crate::plan::Access;
-use crate::plan::cost::{ENTRY, FETCH, SEEK};
 use crate::resources::blocking_task::yield_on_network_thread;
-use crate::table::TableCodec;
-use crate::{Result, txn_error};
 use futures::future::BoxFuture;
+use sql_catalog::txn_error;
+use sql_plan::expr::EvalContext;
+use sql_plan::plan::Access;
+use sql_plan::plan::cost::{ENTRY, FETCH, SEEK};
+use sql_plan::table::TableCodec;
+use sql_types::Result;
 use storage::engine::Direction;
 use txn::{Key, ReadView};
 

@@ -2,10 +2,11 @@
 
 use super::BLOCK_BYTES;
 use crate::access::orphan::Orphans;
-use crate::expr::{CallContext, EvalContext};
-use crate::info::SessionInfo;
-use crate::table::{IndexCodec, TableCodec};
-use crate::{Result, SqlError, SqlState, txn_error};
+use sql_catalog::txn_error;
+use sql_plan::expr::{CallContext, EvalContext};
+use sql_plan::table::{IndexCodec, TableCodec};
+use sql_state::info::SessionInfo;
+use sql_types::{Result, SqlError, SqlState};
 use storage::engine::ReadMode;
 use txn::{Key, KvBlock, Lookup, ReadView};
 

@@ -1,6 +1,7 @@
 //! A pass over a whole table: another thread reads the next block while the caller works on the current one.
 
-use crate::{Result, SqlError, txn_error};
+use sql_catalog::txn_error;
+use sql_types::{Result, SqlError};
 use tokio::task::JoinHandle;
 use txn::{KvBlock, Scan};
 

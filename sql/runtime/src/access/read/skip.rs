@@ -1,11 +1,12 @@
 //! A skip scan finds each value of a key's first column with a seek, and reads one span below it.
 
 use super::span_of;
-use crate::catalog::ROW_COUNTER_BITS;
-use crate::expr::EvalContext;
-use crate::plan::RangeBound;
-use crate::table::TableCodec;
-use crate::{Result, txn_error};
+use sql_catalog::catalog::ROW_COUNTER_BITS;
+use sql_catalog::txn_error;
+use sql_plan::expr::EvalContext;
+use sql_plan::plan::RangeBound;
+use sql_plan::table::TableCodec;
+use sql_types::Result;
 use storage::engine::{Direction, Span};
 use storage::key::{KeyWriter, prefix_end};
 use txn::{KvBlock, ReadView};

@@ -1,10 +1,10 @@
 //! The keys and spans that an access path names, for the values of one execution.
 
-use crate::expr::EvalContext;
-use crate::plan::{Bound, Derivation, Edge, End as Side, Inclusive, KeyItems, KeyList, RangeBound};
-use crate::table::{IndexCodec, TableCodec, push_key};
-use crate::types::Datum;
-use crate::{Oid, Result};
+use sql_plan::expr::EvalContext;
+use sql_plan::plan::{Bound, Derivation, Edge, End as Side, Inclusive, KeyItems, KeyList, RangeBound};
+use sql_plan::table::{IndexCodec, TableCodec, push_key};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result};
 use storage::engine::Span;
 use storage::key::{ColumnOrder, KeyWriter, Nulls, prefix_end};
 use txn::{Key, ReadView};
@@ -235,7 +235,7 @@ pub(super) fn listed(codec: &TableCodec, list: &KeyList, eval: &EvalContext<'_>)
                 tid => std::slice::from_ref(tid),
             };
             for tid in tids {
-                crate::types::tid::check_findable(tid)?;
+                sql_types::types::tid::check_findable(tid)?;
                 keys.extend(codec.key_of_tid(tid));
             }
         }

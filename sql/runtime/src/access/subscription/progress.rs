@@ -8,9 +8,10 @@
 //! Every writer locks the subscription's row first.
 
 use crate::access::ExecContext;
-use crate::error::Fields;
-use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use serde::{Deserialize, Serialize};
+use sql_catalog::txn_error;
+use sql_types::error::Fields;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use storage::engine::Direction;
 use storage::key::{ColumnOrder, KeyWriter, prefix_span};
 use txn::{Key, KvBlock, LockMode, Lsn, ReadView, WaitPolicy};

@@ -1,10 +1,10 @@
 //! The queries and replication commands that a subscription sends to its publisher.
 
-use crate::catalog::{CatalogSnapshot, Column, SubscriptionDescriptor, TableDescriptor};
 use crate::node::{ConnectionMode, PublisherConnection, SqlNode};
-use crate::quote::{quote_literal, quote_standard};
-use crate::types::money::lsn_in;
-use crate::{Result, SqlError, SqlState};
+use sql_catalog::catalog::{CatalogSnapshot, Column, SubscriptionDescriptor, TableDescriptor};
+use sql_types::quote::{quote_literal, quote_standard};
+use sql_types::types::money::lsn_in;
+use sql_types::{Result, SqlError, SqlState};
 use std::collections::BTreeMap;
 use std::fmt;
 use txn::Lsn;

@@ -3,11 +3,11 @@
 use super::progress::{self, Progress, TableProgress, TableState};
 use super::workers;
 use crate::access::CatalogSource;
-use crate::catalog::builtin::Row;
-use crate::catalog::builtin::value::{flag, letter, name, oid, optional, texts};
-use crate::catalog::{SubscriptionDescriptor, VirtualColumn, VirtualTable, schema_name};
-use crate::types::{Datum, money};
-use crate::{Oid, Result};
+use sql_catalog::catalog::builtin::Row;
+use sql_catalog::catalog::builtin::value::{flag, letter, name, oid, optional, texts};
+use sql_catalog::catalog::{SubscriptionDescriptor, VirtualColumn, VirtualTable, schema_name};
+use sql_types::types::{Datum, money};
+use sql_types::{Oid, Result};
 use txn::Lsn;
 
 type Values = Vec<(&'static str, Datum)>;

@@ -1,7 +1,7 @@
 //! Finds the sessions of a subscription's workers from any node, by their `application_name`.
 
-use crate::shared::Sessions;
-use crate::{Oid, Result};
+use sql_state::shared::Sessions;
+use sql_types::{Oid, Result};
 
 /// A worker that copies a table names it too.
 pub fn application_name(subscription: Oid, table: Option<Oid>) -> String {

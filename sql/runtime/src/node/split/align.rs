@@ -1,9 +1,10 @@
 //! Moves spans after a change of the catalog: new storage joins the ranges of its table group, and dropped storage leaves them.
 
 use super::SqlNode;
-use crate::catalog::{CatalogSnapshot, SPAN_MOVES, SpanMove, SpanParts, TableGroup};
 use crate::node::placement::{live_storage, may_have_large_values};
-use crate::{Oid, Result, txn_error};
+use sql_catalog::catalog::{CatalogSnapshot, SPAN_MOVES, SpanMove, SpanParts, TableGroup};
+use sql_catalog::txn_error;
+use sql_types::{Oid, Result};
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use storage::Ts;

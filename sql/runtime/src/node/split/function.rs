@@ -1,11 +1,12 @@
 //! `pg_split_range(table, value)`.
 
+use sql_bind::bind::Names;
+use sql_catalog::catalog::sagas::SAGA_SCHEMA;
+use sql_catalog::catalog::{GroupMember, TableDescriptor, TableGroup};
+use sql_types::types::{Datum, Io, TypeRef};
+use sql_types::{Oid, Result, SqlError, SqlState};
+
 use super::{SqlNode, group_value};
-use crate::bind::Names;
-use crate::catalog::sagas::SAGA_SCHEMA;
-use crate::catalog::{GroupMember, TableDescriptor, TableGroup};
-use crate::types::{Datum, Io, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
 
 /// Every member of the group stores the value in the descriptors of two ranges.
 const MAX_VALUE_BYTES: usize = 1024;

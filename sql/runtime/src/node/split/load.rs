@@ -1,8 +1,8 @@
 //! Splits the busiest table groups and indexes into parts of about equal load, if a sample of recent commits predicts a gain.
 
 use super::SqlNode;
-use crate::Result;
-use crate::catalog::{GroupValue, TableGroup};
+use sql_catalog::catalog::{GroupValue, TableGroup};
+use sql_types::Result;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use txn::placement::{MIN_GAIN, capacity};

@@ -1,8 +1,9 @@
 //! Splits the empty ranges of a cluster for the rows that it is about to restore, so that none of those has to move.
 
-use crate::catalog::{CatalogSnapshot, GroupValue, TableGroup};
-use crate::{Result, SqlError, txn_error};
 use cluster::Descriptor;
+use sql_catalog::catalog::{CatalogSnapshot, GroupValue, TableGroup};
+use sql_catalog::txn_error;
+use sql_types::{Result, SqlError};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use txn::{SplitAt, TxnDb};

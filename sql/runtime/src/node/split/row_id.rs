@@ -1,11 +1,11 @@
 //! Row ids for tables without a primary key.
 
 use super::{SqlNode, group_value};
-use crate::Result;
-use crate::catalog::keys::key_kind_of;
-use crate::catalog::{CatalogSnapshot, TableGroup};
-use crate::table::TableCodec;
-use crate::types::Datum;
+use sql_catalog::catalog::keys::key_kind_of;
+use sql_catalog::catalog::{CatalogSnapshot, TableGroup};
+use sql_plan::table::TableCodec;
+use sql_types::Result;
+use sql_types::types::Datum;
 use std::sync::Arc;
 
 impl SqlNode {

@@ -1,8 +1,9 @@
 //! Splits ranges that have grown too large: at a value of a table group if one has most of the bytes, else at a key between groups.
 
 use super::SqlNode;
-use crate::catalog::{SPAN_SETS, TableGroup};
-use crate::{Result, txn_error};
+use sql_catalog::catalog::{SPAN_SETS, TableGroup};
+use sql_catalog::txn_error;
+use sql_types::Result;
 use storage::engine::Span;
 use storage::key::prefix_end;
 use txn::{SpanSet, SplitAt};

@@ -1,11 +1,11 @@
 //! A segment as one snapshot sees it.
 
 use super::KeyFilter;
-use crate::cancel::CancelToken;
 use crate::vector_index::segment::Segment;
 use crate::vector_index::store::VectorStore;
 use rustc_hash::FxHashSet;
 use sql_ann::{Codebook, Error, List, Lists, Part};
+use sql_catalog::cancel::CancelToken;
 use std::cell::Cell;
 use std::ops::ControlFlow;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! A session's place under the limits, from the first snapshot or lock of a transaction to its end.
 
 use super::{Admission, Claim, PlaceKind, Quota};
-use crate::{Oid, Result, SqlError, SqlState};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::future::poll_fn;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicU8, Ordering::SeqCst};

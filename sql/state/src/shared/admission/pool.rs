@@ -1,9 +1,9 @@
 //! The sessions of one role on one node, and what `pg_stat_pools` and the metrics show of them.
 
 use super::{Admission, Quota};
-use crate::Oid;
 use crate::shared::SessionHandle;
 use crate::shared::activity::BackendState;
+use sql_types::Oid;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::Relaxed};

@@ -2,9 +2,10 @@
 //!
 //! Value: format byte 1, then JSON of `JobRecord`. Fields are only added, with a default.
 
-use crate::catalog::store::{job_key, jobs_span};
-use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use serde::{Deserialize, Serialize};
+use sql_catalog::catalog::store::{job_key, jobs_span};
+use sql_catalog::txn_error;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use storage::engine::Direction;
 use txn::{KvBlock, ReadView, Transaction};
 

@@ -11,12 +11,13 @@
 //! the transaction deletes only the first two kinds, and so needs no further range. A list that no header names is garbage.
 
 use super::PreparedInfo;
-use crate::catalog::keys::{PREPARED_INDEX, storage_span};
-use crate::catalog::store::{prepared_key, prepared_parts_span, prepared_span};
-use crate::catalog::{CatalogStore, PREPARED_IN_TABLES, Requirements};
-use crate::{Result, SqlError, SqlState, txn_error};
 use futures::future::try_join_all;
 use serde::{Deserialize, Serialize};
+use sql_catalog::catalog::keys::{PREPARED_INDEX, storage_span};
+use sql_catalog::catalog::store::{prepared_key, prepared_parts_span, prepared_span};
+use sql_catalog::catalog::{CatalogStore, PREPARED_IN_TABLES, Requirements};
+use sql_catalog::txn_error;
+use sql_types::{Result, SqlError, SqlState};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;

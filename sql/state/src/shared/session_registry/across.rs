@@ -5,7 +5,7 @@ use crate::shared::activity::{Activity, BackendState};
 use crate::shared::admission::PoolStats;
 use crate::shared::peers::AllNodes;
 use crate::shared::{Notification, Peers, Signal};
-use crate::{Oid, Result};
+use sql_types::{Oid, Result};
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::atomic::Ordering;

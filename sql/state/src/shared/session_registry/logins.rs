@@ -1,8 +1,8 @@
 //! `CONNECTION LIMIT` of roles and databases. A login costs the same however many sessions there are.
 
 use super::{SessionEntry, Sessions};
-use crate::{Oid, Result, SqlError, SqlState};
 use rustc_hash::FxHashMap;
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;

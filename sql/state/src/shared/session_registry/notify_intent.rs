@@ -2,7 +2,7 @@
 //! commit is unknown, or a node on their way fails, the listeners of their channels are disconnected and so know to look for changes.
 
 use super::{SessionHandle, Sessions};
-use crate::{Result, SqlError, SqlState};
+use sql_types::{Result, SqlError, SqlState};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

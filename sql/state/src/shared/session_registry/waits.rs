@@ -3,7 +3,7 @@
 use super::SessionHandle;
 use crate::shared::WaitEvent;
 use crate::shared::activity::{Activity, BackendState};
-use crate::types::now;
+use sql_types::types::now;
 use std::sync::atomic::{AtomicI64, AtomicU8, AtomicU64, Ordering::Acquire, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
 use txn::{LockWait, LockWaits};

@@ -2,10 +2,10 @@
 
 use super::relation::{RelationCount, RelationCounters, RelationKind};
 use super::striped::Sums;
-use crate::Oid;
-use crate::types::now;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
+use sql_types::Oid;
+use sql_types::types::now;
 use std::sync::Arc;
 
 /// Minimum number of relations before dropped ones are swept.

@@ -2,11 +2,11 @@
 
 use super::statements::{StatementCounters, StatementKey};
 use super::striped::Sums;
-use crate::Oid;
 use cluster::latency::{BOUNDS, bucket};
 use cluster::proto::history::{self as proto, record::Body};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
+use sql_types::Oid;
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;

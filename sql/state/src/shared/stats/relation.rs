@@ -1,8 +1,8 @@
 //! The counters of one table or index.
 
 use super::striped::Sums;
-use crate::types::now;
 use parking_lot::Mutex;
+use sql_types::types::now;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RelationKind {

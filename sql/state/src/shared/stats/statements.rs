@@ -1,9 +1,9 @@
 //! Calls and times by statement: the contents of `pg_stat_statements`.
 
 use super::striped::Striped;
-use crate::Oid;
-use crate::types::now;
 use parking_lot::{Mutex, RwLock};
+use sql_types::Oid;
+use sql_types::types::now;
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;

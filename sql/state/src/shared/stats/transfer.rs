@@ -6,9 +6,9 @@ use super::relation::{Maintenance, RelationCount, RelationCounters, RelationKind
 use super::statements::{StatementCounters, StatementKey, Timing};
 use super::striped::Sums;
 use super::{CountersPart, StatsCounters};
-use crate::Oid;
-use crate::catalog::CatalogStore;
 use cluster::proto::sql as proto;
+use sql_catalog::catalog::CatalogStore;
+use sql_types::Oid;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;

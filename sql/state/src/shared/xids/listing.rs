@@ -4,7 +4,7 @@
 //! is not *final*. A statement that shows its snapshot therefore waits for a final listing before it starts.
 
 use super::{RunningXid, XidState, Xids};
-use crate::{Result, SqlError, SqlState};
+use sql_types::{Result, SqlError, SqlState};
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 use storage::Ts;

@@ -7,8 +7,9 @@
 use super::{RunningXid, XidStatus, Xids};
 use crate::shared::commit_mark::{CommitMark, SID, XID_OUTCOMES, XID_STARTS};
 use crate::shared::peers::block_on;
-use crate::types::now;
-use crate::{Oid, Result, SqlError, txn_error};
+use sql_catalog::txn_error;
+use sql_types::types::now;
+use sql_types::{Oid, Result, SqlError};
 use std::sync::{Arc, Weak};
 use storage::key::table_prefix;
 use txn::{Key, Transaction, TxnOptions};

@@ -1,12 +1,13 @@
 //! Calls of functions and operators, and the fields of what they return.
 
+use sql_bind::bind::without_collation;
+use sql_catalog::ir::{CastKind, CteBody, Expr, ExprKind, FromKind, SPREAD};
+use sql_types::Oid;
+use sql_types::quote::quote_identifier;
+use sql_types::registry::{OperatorKind, Registry};
+use sql_types::types::{Datum, record};
+
 use super::{Printer, Scope};
-use crate::Oid;
-use crate::bind::without_collation;
-use crate::ir::{CastKind, CteBody, Expr, ExprKind, FromKind, SPREAD};
-use crate::quote::quote_identifier;
-use crate::registry::{OperatorKind, Registry};
-use crate::types::{Datum, record};
 
 const CURRENT_SETTING: Oid = Oid(3294);
 const SYSTEM_USER: Oid = Oid(6311);

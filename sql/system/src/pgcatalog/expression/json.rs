@@ -1,16 +1,17 @@
 //! The forms of SQL/JSON, from the calls that `bind::json` makes of them.
 
-use super::Printer;
-use crate::Oid;
-use crate::bind::json_operation;
-use crate::ir::{Expr, ExprKind};
-use crate::quote::{quote_identifier, quote_standard};
-use crate::registry::Registry;
-use crate::types::sql_json::{
+use sql_bind::bind::json_operation;
+use sql_catalog::ir::{Expr, ExprKind};
+use sql_types::Oid;
+use sql_types::quote::{quote_identifier, quote_standard};
+use sql_types::registry::Registry;
+use sql_types::types::sql_json::{
     Behavior, Extraction, Format, ItemType, Keys, Nulls, Operation, QueryFunction, Quotes, TableColumn,
     TablePath, Wrapper,
 };
-use crate::types::{Datum, TypeRef};
+use sql_types::types::{Datum, TypeRef};
+
+use super::Printer;
 
 /// How far each level of JSON_TABLE is indented.
 const LEVEL: usize = 4;

@@ -1,11 +1,12 @@
 //! The forms of SQL/XML, from the internal calls that `bind::xml` makes of them.
 
+use sql_catalog::ir::{Expr, ExprKind};
+use sql_types::Oid;
+use sql_types::quote::quote_identifier;
+use sql_types::registry::Registry;
+use sql_types::types::Datum;
+
 use super::Printer;
-use crate::Oid;
-use crate::ir::{Expr, ExprKind};
-use crate::quote::quote_identifier;
-use crate::registry::Registry;
-use crate::types::Datum;
 
 impl<'a> Printer<'a> {
     /// Prints a call if it is one of these forms.

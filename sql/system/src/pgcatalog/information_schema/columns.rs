@@ -1,17 +1,18 @@
 //! `information_schema.columns`.
 
+use sql_catalog::catalog::builtin::Row;
+use sql_catalog::catalog::builtin::acl::is_secret;
+use sql_catalog::catalog::builtin::value::{name, optional, yes};
+use sql_catalog::catalog::{Column, Identity, TableDescriptor};
+use sql_syntax::words::ObjectKind;
+use sql_types::registry::Registry;
+use sql_types::types::{Datum, TypeLookup, TypeRef, format_type};
+use sql_types::{Oid, Result};
+
 use super::{all_tables, database, own_views, sees, sees_column};
-use crate::catalog::builtin::Row;
-use crate::catalog::builtin::acl::is_secret;
-use crate::catalog::builtin::value::{name, optional, yes};
-use crate::catalog::{Column, Identity, TableDescriptor};
 use crate::pgcatalog::expression::{self, StoredExprKind, Style};
 use crate::pgcatalog::updatable::{self, Triggers};
 use crate::pgcatalog::{CatalogCx, types};
-use crate::registry::Registry;
-use crate::types::{Datum, TypeLookup, TypeRef, format_type};
-use crate::words::ObjectKind;
-use crate::{Oid, Result};
 
 /// Bytes that a character may take.
 const BYTES_A_CHARACTER: i32 = 4;
@@ -68,7 +69,7 @@ pub(crate) fn lengths(ty: TypeRef) -> (Option<i32>, Option<i32>) {
 pub(crate) fn numeric(ty: TypeRef) -> (Option<i32>, Option<i32>, Option<i32>) {
     match ty.oid {
         Oid::NUMERIC if ty.typmod > 0 => {
-            let (precision, scale) = crate::types::typmod::numeric_parts(ty.typmod);
+            let (precision, scale) = sql_types::types::typmod::numeric_parts(ty.typmod);
             (Some(precision), Some(10), Some(scale))
         }
         Oid::NUMERIC => (None, Some(10), None),
@@ -198,7 +199,7 @@ impl Shown<'_> {
 
 /// `format_type(oid, null)`: `character`, where a modifier of -1 would say `bpchar`.
 fn format_type_without_length(ty: Oid) -> String {
-    crate::types::format_type_be(ty)
+    sql_types::types::format_type_be(ty)
 }
 
 pub(in crate::pgcatalog) fn columns(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
@@ -270,7 +271,7 @@ fn of_table<'a>(cx: &CatalogCx<'_>, table: &'a TableDescriptor, column: &'a Colu
     };
     let identity = column.identity.map(|kind| {
         let sequence = cx.catalog.sequence_of_column(table.oid, column.number);
-        let part = |value: fn(&crate::catalog::SequenceDescriptor) -> i64| {
+        let part = |value: fn(&sql_catalog::catalog::SequenceDescriptor) -> i64| {
             sequence.map_or(Datum::Null, |s| name(value(s).to_string()))
         };
         let numbers = [part(|s| s.start), part(|s| s.increment), part(|s| s.max), part(|s| s.min)];

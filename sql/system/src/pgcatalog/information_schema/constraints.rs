@@ -1,16 +1,17 @@
 //! The views of constraints.
 
+use sql_catalog::catalog::NotNull;
+use sql_catalog::catalog::builtin::Row;
+use sql_catalog::catalog::builtin::value::{name, optional, yes};
+use sql_catalog::catalog::{ForeignKey, IndexDescriptor, ReferentialAction, TableDescriptor};
+use sql_syntax::words::Deferral;
+use sql_types::types::Datum;
+use sql_types::{Oid, Result};
+
 use super::{all_tables, database, owns, sees_constraints};
-use crate::catalog::NotNull;
-use crate::catalog::builtin::Row;
-use crate::catalog::builtin::value::{name, optional, yes};
-use crate::catalog::{ForeignKey, IndexDescriptor, ReferentialAction, TableDescriptor};
 use crate::pgcatalog::CatalogCx;
 use crate::pgcatalog::deparse::{self, Constraint};
 use crate::pgcatalog::expression::{self, StoredExprKind, Style};
-use crate::types::Datum;
-use crate::words::Deferral;
-use crate::{Oid, Result};
 
 /// What PostgreSQL 15 names a NOT NULL here: it is no constraint of its own.
 fn not_null_name(cx: &CatalogCx<'_>, table: &TableDescriptor, not_null: &NotNull<'_>) -> Datum {

@@ -1,16 +1,17 @@
 //! The views of privileges: one row for each privilege that a role, or everybody, has on an object.
 
+use sql_catalog::catalog::builtin::value::{name, named, optional, yes};
+use sql_catalog::catalog::builtin::{self, Row};
+use sql_catalog::catalog::{AclItem, BuiltinClass, Column, VirtualTable, virtual_tables};
+use sql_catalog::privilege::acl::default_list;
+use sql_catalog::privilege::builtin_acl;
+use sql_catalog::privilege::member::{has_privileges_of, is_member};
+use sql_syntax::words::{ObjectKind, Privileges};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result};
+
 use super::{all_tables, database, own_views};
-use crate::catalog::builtin::value::{name, named, optional, yes};
-use crate::catalog::builtin::{self, Row};
-use crate::catalog::{AclItem, BuiltinClass, Column, VirtualTable, virtual_tables};
 use crate::pgcatalog::{CatalogCx, routine, sequence};
-use crate::privilege::acl::default_list;
-use crate::privilege::builtin_acl;
-use crate::privilege::member::{has_privileges_of, is_member};
-use crate::types::Datum;
-use crate::words::{ObjectKind, Privileges};
-use crate::{Oid, Result};
 
 /// An object with its owner's and everybody else's privileges.
 struct Granted<'a> {

@@ -1,14 +1,15 @@
 //! `routines` and `parameters`: functions. `element_types`: what arrays hold.
 
+use sql_bind::bind::Names;
+use sql_catalog::catalog::builtin::Row;
+use sql_catalog::catalog::builtin::value::{name, named, optional, yes};
+use sql_catalog::catalog::{FunctionArg, FunctionDescriptor, VirtualTable, virtual_tables};
+use sql_types::registry::{ProcKind, ProcRow, Registry, TypeRow, Volatility};
+use sql_types::types::{Datum, TypeLookup, TypeRef, format_type_be};
+use sql_types::{Oid, Result};
+
 use super::{all_tables, database};
-use crate::bind::Names;
-use crate::catalog::builtin::Row;
-use crate::catalog::builtin::value::{name, named, optional, yes};
-use crate::catalog::{FunctionArg, FunctionDescriptor, VirtualTable, virtual_tables};
 use crate::pgcatalog::{CatalogCx, routine, types};
-use crate::registry::{ProcKind, ProcRow, Registry, TypeRow, Volatility};
-use crate::types::{Datum, TypeLookup, TypeRef, format_type_be};
-use crate::{Oid, Result};
 
 const LANGUAGES: [(Oid, &str); 3] = [(Oid(12), "INTERNAL"), (Oid(13), "C"), (Oid(14), "SQL")];
 

@@ -1,15 +1,16 @@
 //! Types of users: `domains`, `domain_constraints`, `attributes`, `user_defined_types`, and which columns use them.
 
-use super::columns::described;
-use super::{all_tables, database, own_views, owns};
-use crate::Result;
-use crate::catalog::builtin::Row;
-use crate::catalog::builtin::value::{name, named, optional, yes};
-use crate::catalog::{
+use sql_catalog::catalog::builtin::Row;
+use sql_catalog::catalog::builtin::value::{name, named, optional, yes};
+use sql_catalog::catalog::{
     Column, CompositeDescriptor, Descriptor, Domain, TypeDefinition, TypeDescriptor, VirtualTable,
 };
+use sql_types::Result;
+use sql_types::types::Datum;
+
+use super::columns::described;
+use super::{all_tables, database, own_views, owns};
 use crate::pgcatalog::{CatalogCx, expression, types};
-use crate::types::Datum;
 
 fn all_domains<'a>(cx: &CatalogCx<'a>) -> Vec<(&'a TypeDescriptor, &'a Domain)> {
     cx.all(|d| match d {
@@ -119,10 +120,11 @@ pub(in crate::pgcatalog) fn column_usage(view: &VirtualTable, cx: &CatalogCx<'_>
     let names = cx.names();
     let of_domains = view.name == "column_domain_usage";
     let mut rows = vec![];
-    let mut add = |schema: crate::Oid, table: &str, column: &Column| {
+    let mut add = |schema: sql_types::Oid, table: &str, column: &Column| {
         let base = cx.catalog.base_type(column.ty);
         let is_domain = base.oid != column.ty.oid;
-        let owner = cx.catalog.type_by_oid(column.ty.oid).map_or(crate::Oid::BOOTSTRAP_ROLE, |ty| ty.owner);
+        let owner =
+            cx.catalog.type_by_oid(column.ty.oid).map_or(sql_types::Oid::BOOTSTRAP_ROLE, |ty| ty.owner);
         if column.dropped || (of_domains && !is_domain) || !owns(cx, owner) {
             return;
         }

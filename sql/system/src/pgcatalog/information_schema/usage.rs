@@ -2,16 +2,16 @@
 //! role owns the object that is used.
 
 use super::{all_tables, database, own_views, owns};
-use crate::catalog::builtin::Row;
-use crate::catalog::builtin::value::{name, named, optional};
-use crate::catalog::{Column, Descriptor, VirtualTable};
 use crate::pgcatalog::CatalogCx;
 use crate::pgcatalog::comment::PG_PROC;
 use crate::pgcatalog::depend::{self, PG_REWRITE, rule_of};
 use crate::pgcatalog::expression::{StoredExprKind, bound, columns_read};
 use crate::pgcatalog::relation::PG_CLASS;
-use crate::types::Datum;
-use crate::{Oid, Result};
+use sql_catalog::catalog::builtin::Row;
+use sql_catalog::catalog::builtin::value::{name, named, optional};
+use sql_catalog::catalog::{Column, Descriptor, VirtualTable};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The name of the view says which kind of object uses which: `routine_table_usage`.

@@ -1,10 +1,10 @@
 //! The partition constraint, as SQL in the shape that PostgreSQL gives it. Rows are checked by `PartitionConstraint`, not by this
 //! text.
 
-use crate::Result;
-use crate::catalog::{CatalogSnapshot, Partition, PartitionBound, RangeEdge, TableDescriptor};
-use crate::quote::{quote_identifier, quote_literal};
-use crate::types::{self, Io};
+use sql_catalog::catalog::{CatalogSnapshot, Partition, PartitionBound, RangeEdge, TableDescriptor};
+use sql_types::Result;
+use sql_types::quote::{quote_identifier, quote_literal};
+use sql_types::types::{self, Io};
 use std::cmp::Ordering;
 
 /// Over all levels, the highest first; `None`: any row may be there.

@@ -1,10 +1,11 @@
 //! Unquoted function bodies as SQL text.
 
+use sql_bind::bind::{BindContext, Names, ParamTypes, Written, bind_definition_shown};
+use sql_catalog::catalog::{FunctionDescriptor, StoredQuery};
+use sql_types::quote::quote_identifier;
+use sql_types::{Oid, Result};
+
 use super::{ColumnNames, Printer, Scope, Style};
-use crate::bind::{BindContext, Names, ParamTypes, Written, bind_definition_shown};
-use crate::catalog::{FunctionDescriptor, StoredQuery};
-use crate::quote::quote_identifier;
-use crate::{Oid, Result};
 
 /// `pg_get_function_sqlbody`; `None`: the body is a string.
 pub(crate) fn unquoted_body(names: &Names<'_>, function: &FunctionDescriptor) -> Result<Option<String>> {

@@ -1,16 +1,17 @@
 //! INSERT, UPDATE and DELETE as SQL text.
 
-use super::subquery::row_query;
-use super::{CLAUSE, Printer};
-use crate::Oid;
-use crate::bind::{Change, Written};
-use crate::catalog::Descriptor;
-use crate::ir::{
+use sql_bind::bind::{Change, Written};
+use sql_catalog::catalog::Descriptor;
+use sql_catalog::ir::{
     Arbiter, ConflictAction, Expr, ExprKind, FromIndex, InsertSource, Modify, ModifyKind, OnConflict,
     Overriding, SubqueryId,
 };
+use sql_types::Oid;
+use sql_types::quote::quote_identifier;
+
+use super::subquery::row_query;
+use super::{CLAUSE, Printer};
 use crate::pgcatalog::expression::{Scope, as_written};
-use crate::quote::quote_identifier;
 
 const TARGET: FromIndex = FromIndex(0);
 

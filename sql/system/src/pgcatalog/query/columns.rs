@@ -2,9 +2,9 @@
 //! were added or renamed: both sides of USING keep one name, and no other column takes it. Names that differ from the
 //! relation's own are printed in a column alias list.
 
-use crate::catalog::{CatalogSnapshot, Descriptor, StoredRelation};
-use crate::ir::{ColumnRef, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, Query};
 use rustc_hash::{FxHashMap, FxHashSet};
+use sql_catalog::catalog::{CatalogSnapshot, Descriptor, StoredRelation};
+use sql_catalog::ir::{ColumnRef, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, Query};
 
 /// A column of a range.
 type Key = (FromIndex, i16);

@@ -1,15 +1,16 @@
 //! FROM with its joins, functions and samples, and the row locks on its items.
 
-use super::columns;
-use crate::Oid;
-use crate::catalog::virtual_table_by_oid;
-use crate::ir::{
+use sql_catalog::catalog::virtual_table_by_oid;
+use sql_catalog::ir::{
     Cte, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, JoinKind, LockWait, Query, TableFunction,
     rewrite,
 };
+use sql_types::Oid;
+use sql_types::quote::quote_identifier;
+use sql_types::types::TypeRef;
+
+use super::columns;
 use crate::pgcatalog::expression::{Printer, Scope, Style};
-use crate::quote::quote_identifier;
-use crate::types::TypeRef;
 
 /// `unnest(anyarray)`.
 const ARRAY_UNNEST: Oid = Oid(2331);

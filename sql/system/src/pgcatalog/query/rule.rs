@@ -1,11 +1,12 @@
 //! Rules as SQL text.
 
+use sql_bind::bind::{BindContext, Definition, Names, ParamTypes, Written, bind_definition_shown};
+use sql_catalog::catalog::{RuleDescriptor, RulePart, StoredQuery};
+use sql_syntax::{Body, SessionStatement};
+use sql_types::quote::{quote_identifier, quote_literal};
+use sql_types::{Oid, Result};
+
 use super::{CLAUSE, ColumnNames, Printer, Scope, Style};
-use crate::bind::{BindContext, Definition, Names, ParamTypes, Written, bind_definition_shown};
-use crate::catalog::{RuleDescriptor, RulePart, StoredQuery};
-use crate::quote::{quote_identifier, quote_literal};
-use crate::syntax::{self, Body, SessionStatement};
-use crate::{Oid, Result};
 
 /// `pg_get_ruledef`.
 pub(crate) fn rule_definition(names: &Names<'_>, rule: &RuleDescriptor, style: Style) -> Result<String> {
@@ -32,7 +33,7 @@ pub(crate) fn rule_definition(names: &Names<'_>, rule: &RuleDescriptor, style: S
 
 /// The condition or an action.
 fn part(names: &Names<'_>, stored: &StoredQuery, style: Style) -> Result<String> {
-    if let Some(Body::Session(statement)) = syntax::parse(&stored.text)?.pop().map(|it| it.body)
+    if let Some(Body::Session(statement)) = sql_syntax::parse(&stored.text)?.pop().map(|it| it.body)
         && let SessionStatement::Notify { channel, payload } = *statement
     {
         let payload = if payload.is_empty() { payload } else { format!(", {}", quote_literal(&payload)) };

@@ -1,9 +1,10 @@
 //! Subqueries in expressions.
 
+use sql_catalog::ir::{Expr, ExprKind, FromEntry, FromKind, Query, Subquery, SubqueryKind};
+use sql_types::registry::Registry;
+
 use super::ColumnNames;
-use crate::ir::{Expr, ExprKind, FromEntry, FromKind, Query, Subquery, SubqueryKind};
 use crate::pgcatalog::expression::{Printer, Scope, as_written, row_compare};
-use crate::registry::Registry;
 
 impl<'a> Printer<'a> {
     pub(in crate::pgcatalog) fn subquery(&mut self, subquery: &'a Subquery) {
@@ -13,7 +14,7 @@ impl<'a> Printer<'a> {
             SubqueryKind::Exists => ("(EXISTS (".to_owned(), None, false),
             SubqueryKind::Quantified { all, left, functions, negated, .. } => {
                 let by_function =
-                    |f: &crate::Oid| Registry::get().operators().iter().find(|o| o.function == *f);
+                    |f: &sql_types::Oid| Registry::get().operators().iter().find(|o| o.function == *f);
                 let operator = functions.first().and_then(by_function);
                 let operator = operator.map_or_else(|| "=".to_owned(), |row| self.names.operator_shown(row));
                 let words = match (*all, &*operator) {

@@ -1,10 +1,10 @@
 //! Turns the records of the history into rows.
 
-use crate::Oid;
-use crate::types::Datum;
 use cluster::latency::quantile;
 use cluster::proto::history::{self as proto, Record, record::Body};
 use rustc_hash::FxHashSet;
+use sql_types::Oid;
+use sql_types::types::Datum;
 
 type Field = (Oid, Datum);
 

@@ -1,13 +1,14 @@
 //! Merges child tables or the sides of a union in an order. They come in runs, as `Pruning::runs` gives them: the first is open
 //! throughout, and each later one is opened when the one before is used up.
 
+use sql_plan::plan::cost::ROW;
+use sql_plan::plan::{NestedTable, compare_keys};
+use sql_types::types::Datum;
+
 use super::{Feed, Part, Tuple};
-use crate::plan::cost::ROW;
-use crate::plan::{NestedTable, compare_keys};
 use crate::row::nested::clauses::orders;
 use crate::row::nested::join::put;
 use crate::row::nested::{Found, Row, Search};
-use crate::types::Datum;
 
 pub(super) struct Merge<'p> {
     runs: std::iter::Enumerate<std::vec::IntoIter<Vec<Part<'p>>>>,

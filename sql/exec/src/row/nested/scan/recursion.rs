@@ -1,9 +1,9 @@
 //! WITH RECURSIVE: a round is computed when the rows of the one before have been read, so a LIMIT ends an endless query.
 
-use crate::plan::cost::ROW;
-use crate::plan::{NestedQuery, row_key};
 use crate::row::nested::{Found, Row, Search};
 use rustc_hash::FxHashSet;
+use sql_plan::plan::cost::ROW;
+use sql_plan::plan::{NestedQuery, row_key};
 use std::sync::Arc;
 
 pub(super) struct Recursion<'p> {

@@ -1,13 +1,6 @@
 //! Subqueries in FROM. They get the predicates on them, also those with columns of earlier items, and the requested order.
 
 use super::{FEW_ROWS, Found, Path, Paths, Request};
-use crate::Result;
-use crate::bind::conjuncts_of;
-use crate::functions::document;
-use crate::ir::{
-    CteBody, Distinct, Expr, ExprKind, FromEntry, FromIndex, FromKind, Query, Rewrite, SetOpKind, SortKey,
-    can_substitute, rewrite,
-};
 use crate::plan::cost::ROW;
 use crate::plan::distance_scan::distance_of;
 use crate::plan::nearest::{as_distance, index_for};
@@ -18,8 +11,15 @@ use crate::plan::nested::{plan, union};
 use crate::plan::pull_up::{count, is_secured_table, push_into};
 use crate::plan::table_read::depends_on_rows;
 use crate::table::TableCodec;
-use crate::types::Datum;
 use rustc_hash::FxHashMap;
+use sql_bind::bind::conjuncts_of;
+use sql_catalog::ir::{
+    CteBody, Distinct, Expr, ExprKind, FromEntry, FromIndex, FromKind, Query, Rewrite, SetOpKind, SortKey,
+    can_substitute, rewrite,
+};
+use sql_functions::document;
+use sql_types::Result;
+use sql_types::types::Datum;
 use std::cell::RefCell;
 use std::rc::Rc;
 use std::sync::Arc;

@@ -1,8 +1,6 @@
 //! The paths of an item whose rows are wanted by their distance from a vector (`plan::nearest`).
 
 use super::{Found, Paths, Request};
-use crate::Result;
-use crate::ir::Expr;
 use crate::plan::access::Access;
 use crate::plan::nearest::{Nearest, SEARCH, as_distance, index_for};
 use crate::plan::nested::planner::Cost;
@@ -10,6 +8,8 @@ use crate::plan::nested::source::NestedSource;
 use crate::plan::size::Contents;
 use crate::plan::table_read::{Costed, costed};
 use crate::table::{TableCodec, VectorIndex};
+use sql_catalog::ir::Expr;
+use sql_types::Result;
 use std::sync::Arc;
 
 impl Request<'_> {

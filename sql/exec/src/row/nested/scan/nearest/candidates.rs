@@ -2,12 +2,12 @@
 
 use super::PassContext;
 use super::prefilter::Prefilter;
-use crate::Result;
-use crate::table::Through;
-use crate::types::Datum;
 use rustc_hash::FxHashSet;
 use sql_ann::Effort;
+use sql_plan::table::Through;
 use sql_runtime::vector_index::{KeyFilter, SearchRequest, VectorSearch};
+use sql_types::Result;
+use sql_types::types::Datum;
 use std::sync::Arc;
 use storage::Ts;
 use storage::engine::Span;

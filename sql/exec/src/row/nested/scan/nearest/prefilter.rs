@@ -2,14 +2,14 @@
 //! groups (`resources::key_groups`).
 
 use super::PassContext;
-use crate::Result;
-use crate::access::read::{Cursor, table_cursor};
-use crate::plan::cost::ENTRY;
-use crate::plan::nearest::ColumnsExpr;
-use crate::resources::key_groups::KeyGroups;
-use crate::resources::{HeldBytes, bytes_of};
-use crate::types::{Datum, opaque};
 use rustc_hash::{FxHashMap, FxHashSet};
+use sql_plan::plan::cost::ENTRY;
+use sql_plan::plan::nearest::ColumnsExpr;
+use sql_runtime::access::read::{Cursor, table_cursor};
+use sql_runtime::resources::key_groups::KeyGroups;
+use sql_runtime::resources::{HeldBytes, bytes_of};
+use sql_types::Result;
+use sql_types::types::{Datum, opaque};
 use std::sync::Arc;
 use storage::Ts;
 use txn::Key;

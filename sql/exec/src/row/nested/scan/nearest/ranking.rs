@@ -1,16 +1,16 @@
 //! The rows of a vector search that have passed its filter and not gone out yet, by their true distances.
 
 use super::PassContext;
-use crate::access::out_of_line::ValueSource;
-use crate::access::read::{Cursor, lookup};
-use crate::plan::{CallOrder, NestedTable, compare_keys};
-use crate::resources::blocking_task::{concurrent_reads, yield_on_network_thread};
 use crate::row::nested::scan::{Tuple, stored_tuple};
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError};
 use bytes::Bytes;
 use futures::future::try_join_all;
 use rustc_hash::FxHashSet;
+use sql_plan::plan::{CallOrder, NestedTable, compare_keys};
+use sql_runtime::access::out_of_line::ValueSource;
+use sql_runtime::access::read::{Cursor, lookup};
+use sql_runtime::resources::blocking_task::{concurrent_reads, yield_on_network_thread};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError};
 use std::cmp::Ordering;
 use txn::Key;
 
