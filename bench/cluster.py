@@ -1,28 +1,23 @@
-"""A cluster of local processes, for the benchmarks that are scripts. Needs Linux and psql."""
+"""A cluster that grows node by node and is queried through psql, for the benchmarks that are scripts. Needs Linux and psql."""
 
 import json
 import os
+import shutil
 import signal
-import socket
 import subprocess
 import tempfile
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from urllib.error import HTTPError, URLError
-from urllib.request import ProxyHandler, build_opener
+
+from servers import Phantom, reserve_port
 
 TIMEOUT_SECONDS = 600
 PLACED = "pg_ranges WHERE placement <> 'global'"
 SHARES = f"""SELECT node, sum(bytes), count(*) FILTER (WHERE leader = node)
              FROM (SELECT * FROM {PLACED}) r, unnest(voters) node GROUP BY 1 ORDER BY 1"""
-
-
-def free_port() -> int:
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return int(probe.getsockname()[1])
 
 
 def wait_until(condition: Callable[[], bool], pause: float = 0.2) -> float:
@@ -38,59 +33,58 @@ def wait_until(condition: Callable[[], bool], pause: float = 0.2) -> float:
     raise TimeoutError("the cluster did not get there")
 
 
-class Cluster:
+class Cluster(ExitStack):
+    """Nodes are numbered from 1. `binary`, `wrapper`, `is_standalone` and `awaits_sql` apply to each later start."""
+
     def __init__(self, binary: str, directory: Path) -> None:
+        super().__init__()
         self.binary, self.directory = binary, directory
-        self.processes: dict[int, subprocess.Popen[bytes]] = {}
-        self.ports: dict[int, int] = {}
-        self.http_ports: dict[int, int] = {}
+        self.nodes: dict[int, Phantom] = {}
+        self.running: dict[int, Phantom] = {}
         self.memory = "1GiB"
         self.is_standalone = False
         self.awaits_sql = True
         self.wrapper: list[str] = []
-        self.join: list[str] = []
-        self.options: dict[int, list[str]] = {}
+        self._peers: list[str] = []
+        self._arguments: dict[int, list[str]] = {}
+        (directory / "tmp").mkdir()
 
     def add(self, *options: str) -> None:
-        node, rpc = len(self.ports) + 1, f"127.0.0.1:{free_port()}"
-        self.ports[node], self.http_ports[node] = free_port(), free_port()
-        self.join.append(rpc)
-        addresses = [f"--sql-addr=127.0.0.1:{self.ports[node]}", f"--http-addr=127.0.0.1:{self.http_ports[node]}"]
-        addresses.append(f"--rpc-addr={rpc}")
-        self.options[node] = [f"--data-dir={self.directory}/{node}", *addresses, f"--join={self.join[0]}", *options]
-        self.start(node)
+        number = len(self.nodes) + 1
+        self._peers.append(f"127.0.0.1:{reserve_port(self)}")
+        joining = f"--rpc-addr={self._peers[-1]}", f"--join={self._peers[0]}"
+        node = self.push(Phantom(*joining, *options, memory=self.memory, data=self.directory / str(number)))
+        node.environment["TMPDIR"] = str(self.directory / "tmp")
+        self.nodes[number], self._arguments[number] = node, [str(word) for word in node.command[1:]]
+        self.start(number)
 
-    def start(self, node: int) -> None:
-        command = [*self.wrapper, self.binary, "start", "--insecure", f"--memory={self.memory}", *self.options[node]]
-        if self.is_standalone:
-            command = [word for word in command if not word.startswith(("--rpc-addr=", "--join=", "--election-timeout="))]
-        (self.directory / "tmp").mkdir(exist_ok=True)
-        env = dict(os.environ, TMPDIR=str(self.directory / "tmp"))
-        with open(self.directory / f"{node}.log", "ab") as log:
-            self.processes[node] = subprocess.Popen(command, stdout=log, stderr=log, env=env)
-        wait_until(lambda: self.sql("SELECT 1", node) == "1" if self.awaits_sql else "# HELP" in self.page(node, "metrics"))
+    def start(self, number: int) -> None:
+        node = self.running[number] = self.nodes[number]
+        omitted = ("--rpc-addr=", "--join=", "--election-timeout=") if self.is_standalone else ()
+        binary = os.path.abspath(shutil.which(self.binary) or self.binary)
+        node.command = [*self.wrapper, binary, *(word for word in self._arguments[number] if not word.startswith(omitted))]
+        node.start()
+        if self.awaits_sql:
+            node.await_ready(TIMEOUT_SECONDS)
+        else:
+            wait_until(lambda: "# HELP" in self.page(number, "metrics"))
 
     def stop(self, node: int) -> None:
-        process = self.processes.pop(node)
-        process.terminate()
-        process.wait()
+        self.running.pop(node).stop()
 
     def kill(self, node: int) -> None:
-        process = self.processes.pop(node)
-        process.kill()
-        process.wait()
+        self.running.pop(node).kill()
 
     def run(self, node: int, *command: str, text: str = "") -> str:
-        env = dict(os.environ, PGHOST="127.0.0.1", PGPORT=str(self.ports[node]), PGUSER="postgres", PGDATABASE="postgres")
+        env = dict(os.environ, PGHOST="127.0.0.1", PGPORT=str(self.nodes[node].port), PGUSER="postgres", PGDATABASE="postgres")
         return subprocess.run(command, env=env, input=text, capture_output=True, text=True, check=True).stdout.strip()
 
     def sql(self, text: str, node: int = 1) -> str:
         return self.run(node, "psql", "-XqAt", "-v", "ON_ERROR_STOP=1", text=text)
 
     def log_tails(self) -> Iterator[str]:
-        for node in self.ports:
-            lines = (self.directory / f"{node}.log").read_text(errors="replace").splitlines()
-            yield from (f"node {node}: {line}" for line in lines[-10:])
+        for number, node in self.nodes.items():
+            yield from (f"node {number}: {line}" for line in node.log().splitlines()[-10:])
 
     def shares(self) -> list[list[int]]:
         return [[int(cell or 0) for cell in row.split("|")] for row in self.sql(SHARES).splitlines()]
@@ -99,13 +93,12 @@ class Cluster:
         return self.sql(f"SELECT bool_and(state = 'ok') FROM {PLACED}") == "t"
 
     def cpu_seconds(self) -> list[float]:
-        """By the clock that `clock_getcpuclockid` names on Linux: `/proc` counts only hundredths of a second."""
-        return [time.clock_gettime(~process.pid << 3 | 2) for process in self.processes.values()]
+        return [node.cpu_seconds() for node in self.running.values()]
 
     def page(self, node: int, path: str) -> str:
-        """With any status. It is empty while the node does not listen."""
+        """Returns the page whatever its status. It is empty while the node does not listen."""
         try:
-            return str(build_opener(ProxyHandler({})).open(f"http://127.0.0.1:{self.http_ports[node]}/{path}").read().decode())
+            return self.nodes[node].get(f"/{path}")
         except HTTPError as error:
             return error.read().decode()
         except URLError:
@@ -118,7 +111,7 @@ class Cluster:
 
     def metric(self, name: str) -> float:
         """The sum over the nodes that run."""
-        pages = (self.page(node, "metrics") for node in self.processes)
+        pages = (self.page(node, "metrics") for node in self.running)
         return sum(float(line.split()[1]) for page in pages for line in page.splitlines() if line.startswith(name + " "))
 
 
@@ -128,12 +121,8 @@ def temporary_cluster(binary: str) -> Iterator[Cluster]:
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     # Writeback of an earlier cluster's files, or of their removal, can stall a leader's fsync until it is replaced.
     os.sync()
-    with tempfile.TemporaryDirectory(dir="/var/tmp") as directory:
-        cluster = Cluster(binary, Path(directory))
+    with tempfile.TemporaryDirectory(dir="/var/tmp") as directory, Cluster(binary, Path(directory)) as cluster:
         try:
             yield cluster
         except subprocess.CalledProcessError as error:
             raise SystemExit("\n".join([error.stderr, *cluster.log_tails()])) from error
-        finally:
-            for node in list(cluster.processes):
-                cluster.kill(node)

@@ -17,8 +17,9 @@ from functools import partial
 from pathlib import Path
 from random import Random
 
-from cluster import Cluster, temporary_cluster, wait_until
 from random_queries import SCHEMA, WRITER, Generator
+
+from cluster import Cluster, temporary_cluster, wait_until
 
 BENCH = Path(__file__).parent
 TPCH_TABLES = ["region", "nation", "part", "supplier", "partsupp", "customer", "orders", "lineitem"]
@@ -43,7 +44,7 @@ def settle(cluster: Cluster) -> None:
     def is_idle() -> bool:
         before = sum(cluster.cpu_seconds())
         time.sleep(1)
-        return sum(cluster.cpu_seconds()) - before < 0.04 * len(cluster.processes)
+        return sum(cluster.cpu_seconds()) - before < 0.04 * len(cluster.running)
 
     wait_until(is_idle)
 
@@ -71,7 +72,7 @@ def compare_cpu(cluster: Cluster, queries: dict[str, str], arguments: argparse.N
         if nodes > 3:
             for _ in range(3, nodes):
                 cluster.add(*LARGE_DATA, *arguments.start_args.split())
-            wait_until(lambda: len(cluster.shares()) == len(cluster.processes) and cluster.is_settled(), pause=2)
+            wait_until(lambda: len(cluster.shares()) == len(cluster.running) and cluster.is_settled(), pause=2)
         spread = measure(cluster, "auto", queries, arguments.rounds)
         for name, (rows, used) in spread.items():
             if rows != alone[name][0]:
@@ -100,7 +101,7 @@ def tpch(cluster: Cluster, arguments: argparse.Namespace) -> None:
 
 def peak_mib(cluster: Cluster) -> list[int]:
     """Returns the highest resident size that each node has had."""
-    statuses = (Path(f"/proc/{process.pid}/status").read_text() for process in cluster.processes.values())
+    statuses = (Path(f"/proc/{node.process.pid}/status").read_text() for node in cluster.running.values())
     return [int(status.split("VmHWM:")[1].split()[0]) >> 10 for status in statuses]
 
 
@@ -204,7 +205,7 @@ def generated(cluster: Cluster, arguments: argparse.Namespace) -> None:
     writer = WRITER.format(rows=arguments.rows)
     with in_background(move, lambda: cluster.run(1, "pgbench", "-n", "-R10", "-T2", "--max-tries=10", "-f-", text=writer)):
         for first in range(0, arguments.queries, 20):
-            compare([generator.query() for _ in range(20)], first // 20 % len(cluster.processes) + 1)
+            compare([generator.query() for _ in range(20)], first // 20 % len(cluster.running) + 1)
     plans, restarts, moves = (int(cluster.metric(name)) for name in (QUERIES, RETRIES, "phantomdb_replicas_removed_total"))
     print(f"{arguments.queries} queries give equal rows: {plans} distributed plans, {restarts} restarts, {moves} replica moves")
 
@@ -229,7 +230,7 @@ def kills(cluster: Cluster, arguments: argparse.Namespace) -> None:
 
     with in_background(query, query):
         for kill in range(arguments.kills):
-            node = kill % (len(cluster.processes) - 1) + 2
+            node = kill % (len(cluster.running) - 1) + 2
             cluster.kill(node)
             cluster.start(node)
             wait_until(partial(runs_tasks, node), pause=0.1)

@@ -14,38 +14,33 @@ import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
+from servers import ENVIRONMENT, Phantom
+
 TPCH = Path(__file__).resolve().parent / "tpch"
 TABLES = ["region", "nation", "supplier", "customer", "part", "partsupp", "orders", "lineitem"]
-ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith(("PG", "PHANTOMDB_"))}
 CLIENTS = 8
 
 Seconds = tuple[float, float]
 """Elapsed time, and the server's CPU time."""
 
 
-class Node:
+class Node(Phantom):
     def __init__(self, binary: str, data: Path, *options: str) -> None:
-        self.data = data
-        self.command = [binary, "start", f"--data-dir={data}", "--insecure", "--memory=2GiB", "--log=error", *options]
-        self.command += ["--sql-addr=127.0.0.1:0", "--http-addr=127.0.0.1:0"]
+        super().__init__("--log=error", *options, memory="2GiB", data=data)
+        self.command[0] = os.path.abspath(binary)
 
     @contextlib.contextmanager
     def running(self) -> Iterator[None]:
-        with subprocess.Popen(self.command, env=ENVIRONMENT, stdout=subprocess.PIPE, text=True) as process:
-            try:
-                self.pid = process.pid
-                self.url = next(line.split()[1] for line in process.stdout or [] if line.startswith("  connect"))
-                yield
-            finally:
-                process.terminate()
-
-    def cpu_seconds(self) -> float:
-        fields = Path(f"/proc/{self.pid}/stat").read_text().rpartition(")")[2].split()
-        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+        self.start()
+        try:
+            self.await_ready()
+            yield
+        finally:
+            self.stop()
 
     def timed(self, *client: str) -> Seconds:
         began, cpu = time.monotonic(), self.cpu_seconds()
-        done = subprocess.run([*client, self.url], env=ENVIRONMENT, capture_output=True, text=True, check=False)
+        done = subprocess.run([*client, self.admin.url], env=ENVIRONMENT, capture_output=True, text=True, check=False)
         if done.returncode:
             raise RuntimeError(done.stderr)
         return time.monotonic() - began, self.cpu_seconds() - cpu
@@ -89,11 +84,13 @@ def main() -> None:
     parser.add_argument("--runs", type=int, default=15)
     parser.add_argument("--work-dir", default="/var/tmp", help="on a real disk")
     options = parser.parse_args()
-    with tempfile.TemporaryDirectory(dir=options.work_dir) as name:
-        work = Path(name)
+    with tempfile.TemporaryDirectory(dir=options.work_dir) as name, contextlib.ExitStack() as cleanup:
+        work = Path(name).resolve()
         (work / "keys").write_text(secrets.token_hex(32))
         key = f"--encryption-key-file={work}/keys"
         nodes = [Node(options.binary, work / "plain"), Node(options.binary, work / "encrypted", key)]
+        for node in nodes:
+            cleanup.push(node)
         subprocess.run([options.generator, "csv", "-s", options.scale, "--output-dir", work], check=True)
         compare("load of TPC-H", nodes, 1, lambda node: load_tpch(node, work))
         compare("cold TPC-H", nodes, options.runs, cold_tpch)

@@ -199,7 +199,7 @@ def copy(cluster: Cluster) -> None:
             cluster.add(*options)
         cluster.sql("CREATE TABLE t (k int PRIMARY KEY, v bytea) WITH (replicas = 1)")
         wait_until(lambda: cluster.is_settled() and cluster.sql("SELECT pg_backend_node()", 2) == "2")
-        psql = ["psql", f"host=127.0.0.1 port={cluster.ports[2]} user=postgres", "-Xqc", "COPY t FROM STDIN"]
+        psql = ["psql", f"host=127.0.0.1 port={cluster.nodes[2].port} user=postgres", "-Xqc", "COPY t FROM STDIN"]
         began, fullest, victims = time.monotonic(), 0, {total * quarter // 4: 3 + quarter for quarter in (1, 2, 3)}
         with subprocess.Popen(psql, stdin=subprocess.PIPE, text=True) as load:
             for mib in range(total):
@@ -264,8 +264,7 @@ def upgrade(cluster: Cluster, old: str) -> None:
 
     def roll() -> None:
         for node in range(1, 6):
-            cluster.processes[node].terminate()
-            cluster.processes[node].wait()
+            cluster.stop(node)
             cluster.start(node)
             time.sleep(4)
         cluster.sql("SELECT pg_split_range('pgbench_accounts', aid) FROM generate_series(20000, 180000, 20000) aid")

@@ -12,7 +12,8 @@ shift 3
 
 bench() { "$programs/bench" "$@" --binary "$phantomdb"; }
 system_test() { "$programs/system-tests" "$@" --binary "$phantomdb"; }
-script() { python3 -B "$here/$1" "$phantomdb" "${@:2}"; }
+with_python=$here/../tests/with-python.sh
+script() { "$with_python" python "$here/$1" "$phantomdb" "${@:2}"; }
 # Runs two commands at the same time, and prints their output one after the other.
 together() {
     local status=0
@@ -83,10 +84,11 @@ part_json() { bench documents --rows 300000; }
 part_documents() {
     # shellcheck disable=SC2016  # with-server sets the variables
     "$programs/with-server" -- sh -c '"$@" --postgres "host=$PGHOST port=$PGPORT user=$PGUSER"' sh \
-        "$programs/with-server" --binary "$phantomdb" -- "$here/with-drivers.sh" "$here/collections/measure.py" ${MONGODB:+--mongodb "$MONGODB"}
+        "$programs/with-server" --binary "$phantomdb" -- \
+        "$with_python" --group collections python "$here/collections/measure.py" ${MONGODB:+--mongodb "$MONGODB"}
 }
 part_connections() { bench pooling --seconds 10; }
-part_libraries() { "$here/../sdk/test/run.sh" "$phantomdb" --overhead; }
+part_libraries() { PHANTOM_BIN=$phantomdb "$with_python" python "$here/../sdk/test/overhead.py"; }
 part_queues() { bench cliffs --seconds 2; }
 part_partitions() { bench partition-speed --rows 2000000; }
 part_ddl() {

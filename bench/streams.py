@@ -103,7 +103,7 @@ def main() -> None:
             node.add()
             node.run(1, "pgbench", "-iq", "-Idtpgv", f"-s{args.scale}")
         streaming.sql(SLOT)
-        consumer = Consumer(streaming.ports[1])
+        consumer = Consumer(streaming.nodes[1].port)
         consumer.start()
         for turn in range(args.rounds):
             for node in (plain, streaming) if turn % 2 else (streaming, plain):

@@ -15,8 +15,8 @@ export default defineConfig({
     launchOptions: { executablePath: process.env.CHROMIUM ?? '/usr/bin/chromium' },
   },
   projects: [
-    { name: 'tests', testMatch: '*.spec.ts', grep: /^(?!.*@full)/ },
-    { name: 'full', testMatch: '*.spec.ts', grep: /@full/ },
+    // The tests of logic.spec.ts need no browser and no server.
+    { name: 'test', testMatch: '*.spec.ts', grep: process.env.FULL ? undefined : /@short|logic\.spec/ },
     { name: 'screenshots', testMatch: 'screenshots.ts', timeout: 900_000 },
     { name: 'responsiveness', testMatch: 'responsiveness.ts', timeout: 900_000 },
   ],

@@ -1,22 +1,23 @@
 #!/bin/sh
 # Builds and tests the console. See README.md.
 #
-#   run.sh build                  rewrites dist and src/api/schema.d.ts
-#   run.sh lint                   eslint, svelte-check and prettier; checks that the generated files are current
-#   run.sh test PHANTOMDB [ARG…]  the browser tests; further arguments go to Playwright
-#   run.sh full PHANTOMDB [ARG…]  the further browser tests of make test-full
-#   run.sh screenshots PHANTOMDB  renews docs/images
-#   run.sh responsiveness PHANTOMDB
+#   run.sh build           rewrites dist and src/api/schema.d.ts
+#   run.sh lint            eslint, svelte-check and prettier; checks that the generated files are current
+#   run.sh test [ARG…]     the short share of the browser tests, or with FULL=1 all; arguments go to Playwright
+#   run.sh screenshots     renews docs/images
+#   run.sh responsiveness  times the screens on a large database
+#
+# PHANTOM_BIN names the server to test, by default the one of `cargo build`.
 set -eu
-command=${1:?usage: run.sh build | lint | test PHANTOMDB | full PHANTOMDB | screenshots PHANTOMDB | responsiveness PHANTOMDB}
-if [ $# -gt 1 ]; then
-    PHANTOMDB=$(realpath "$2")
-    export PHANTOMDB
-    shift
-fi
+command=${1:?usage: run.sh build | lint | test | screenshots | responsiveness}
 shift
+if [ -z "${PHANTOM_BIN:-}" ]; then
+    # Unoptimized code needs the stack that .cargo/config.toml gives it.
+    export PHANTOM_BIN="${CARGO_TARGET_DIR:-$(dirname "$0")/../target}/debug/phantomdb" RUST_MIN_STACK=33554432
+fi
+case $PHANTOM_BIN in /*) ;; *) PHANTOM_BIN=$PWD/$PHANTOM_BIN ;; esac
 cd "$(dirname "$0")"
-PATH=$PWD/node_modules/.bin:$PATH
+PATH=$PWD/node_modules/.bin:$PATH:${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb/minio/bin
 
 if ! cmp -s package-lock.json node_modules/.installed; then
     node -e 'process.exit(parseInt(process.versions.node) < 26 ? 1 : 0)' 2>/dev/null ||
@@ -46,7 +47,6 @@ case $command in
         diff -rq "$fresh/built" "$fresh/committed" && diff -q "$fresh/schema.d.ts" src/api/schema.d.ts ||
             { echo "console: the generated files are out of date; run make console" >&2; exit 1; }
         ;;
-    test) playwright test --project=tests "$@" ;;
-    full | screenshots | responsiveness) playwright test --project="$command" "$@" ;;
+    test | screenshots | responsiveness) playwright test --project="$command" "$@" ;;
     *) echo "run.sh: unknown command $command" >&2; exit 1 ;;
 esac

@@ -2,7 +2,6 @@
 
 import atexit
 import functools
-import os
 import subprocess
 import tempfile
 import time
@@ -10,36 +9,21 @@ import unittest
 import uuid
 from pathlib import Path
 
-BINARY = os.environ["PHANTOM_BIN"]
+from servers import BINARY, ENVIRONMENT, TIMEOUT, Phantom
+
 SAMPLES = Path(__file__).resolve().parent / "samples"
 PASSWORD = "tests only"
-# Nothing takes nearly this many seconds. The limit turns a hang into a failure.
-TIMEOUT = 120
 SLOW_TABLE = """CREATE TABLE t AS SELECT 0 AS n;
     CREATE FUNCTION delay() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(new.n); RETURN new; END';
     CREATE TRIGGER delay BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION delay()"""
-ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith(("PG", "PHANTOMDB_"))}
 
 
 @functools.cache
 def ports() -> dict[str, str]:
     """Starts the server, and returns its ports `sql` and `http`."""
-    directory = tempfile.TemporaryDirectory()
-    options = ["--sql-addr=127.0.0.1:0", "--http-addr=127.0.0.1:0", "--memory=512MiB", "--log=off"]
-    server = subprocess.Popen(
-        [BINARY, "start", "--data-dir", directory.name, *options],
-        env=ENVIRONMENT | {"PHANTOMDB_PASSWORD": PASSWORD},
-        stdout=subprocess.PIPE,
-        text=True,
-    )
-    atexit.register(lambda: (server.kill(), server.communicate(), directory.cleanup()))
-    found = {}
-    for words in map(str.split, server.stdout):
-        if words[:1] in (["SQL"], ["HTTP"]):
-            found[words[0].lower()] = words[1].rpartition(":")[2]
-        if len(found) == 2:
-            return found
-    raise RuntimeError("the server did not start")
+    server = Phantom(memory="512MiB", password=PASSWORD).__enter__()
+    atexit.register(server.close)
+    return {"sql": str(server.port), "http": str(server.http_port)}
 
 
 class Case(unittest.TestCase):

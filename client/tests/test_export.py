@@ -1,5 +1,6 @@
 """An export and an import give equal rows."""
 
+from selection import short
 from support import Case
 
 # Each type has its values between tildes.
@@ -60,6 +61,7 @@ ROWS = 12
 
 
 class Export(Case):
+    @short
     def test_every_type_comes_back(self) -> None:
         columns = (
             f"(string_to_array($v${values}$v$, '~'))[n]::{name} AS c{at}" for at, (name, values) in enumerate(VALUES.items())

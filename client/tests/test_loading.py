@@ -3,6 +3,7 @@
 import csv
 import signal
 
+from selection import short
 from support import SLOW_TABLE, TIMEOUT, Case
 
 TABLE = """CREATE TABLE t (id int PRIMARY KEY, "Name" varchar(3) NOT NULL, n int DEFAULT 7 CHECK (n > 0), up int REFERENCES t);
@@ -23,6 +24,7 @@ class Loading(Case):
     def load(self, content: str, *options: str, code: int = 0) -> str:
         return self.cli("import", "-", "--table=t", *options, stdin=content, code=code)
 
+    @short
     def test_modes(self) -> None:
         self.sql(TABLE)
         self.assertIn("--append", self.load("id\n2", code=1))

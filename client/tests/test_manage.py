@@ -3,6 +3,7 @@
 import json
 from typing import Any
 
+from selection import short
 from support import TIMEOUT, Case
 
 
@@ -10,6 +11,7 @@ class Manage(Case):
     def ask(self, *words: str, code: int = 0) -> Any:
         return json.loads(self.cli(*words, "--json", "--url", f"postgresql:///{self.database}", code=code))
 
+    @short
     def test_sessions(self) -> None:
         sql = "SELECT pg_sleep(3599)"
         for action, code in [("cancel", 1), ("terminate", 2)]:

@@ -3,6 +3,7 @@
 import json
 import re
 
+from selection import short
 from support import BINARY, SAMPLES, Case
 
 OBJECTS = SAMPLES.parents[2] / "tests/clients/psql/tools.sql"
@@ -42,6 +43,7 @@ class Scripts(Case):
             self.assertEqual(*results)
             self.assertIn("é;", results[1])
 
+    @short
     def test_output_and_exit_codes_are_those_of_psql(self) -> None:
         self.assertEqual(self.cli("sql", stdin=SCRIPT), re.sub(r"(?m) +$", "", self.program("psql", "-X", stdin=SCRIPT)))
         wrong = ["-c", "SELECT 1,\n  'é', nothing_here"]

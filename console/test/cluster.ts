@@ -33,8 +33,8 @@ export class Cluster {
   }
 
   static async start(options: string[], environment: Record<string, string> = {}): Promise<Cluster> {
-    const binary = process.env.PHANTOMDB;
-    if (!binary) throw new Error('PHANTOMDB must name the server; run.sh sets it');
+    const binary = process.env.PHANTOM_BIN;
+    if (!binary) throw new Error('PHANTOM_BIN must name the server; run.sh sets it');
     const ports = ['--sql-addr', '127.0.0.1:0', '--http-addr', '127.0.0.1:0'];
     const demo = spawn(binary, ['demo', '--nodes', '3', ...ports, ...options], {
       stdio: ['pipe', 'pipe', 'inherit'],

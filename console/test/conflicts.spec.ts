@@ -1,6 +1,6 @@
 // A change is applied to the state that the user saw. psql is the other user.
 
-import { expect, FULL, test, type Console } from './fixtures.ts';
+import { expect, test, type Console } from './fixtures.ts';
 
 const ACCOUNTS = `CREATE TABLE accounts (id int PRIMARY KEY, bal int, note text);
   INSERT INTO accounts SELECT n, 100, '' FROM generate_series(1, 50) n;`;
@@ -33,7 +33,7 @@ test('a reload does not hide a newer value from a staged edit or delete', async 
   expect(await db.sql('SELECT * FROM accounts WHERE id <= 2')).toBe('1|999|mine');
 });
 
-test('staged edits survive a deleted row and a changed definition', FULL, async ({ ui, db, page }) => {
+test('staged edits survive a deleted row and a changed definition', async ({ ui, db, page }) => {
   await db.sql(ACCOUNTS);
   await openData(ui);
   await ui.cell(0, 1).click();
@@ -58,7 +58,7 @@ test('staged edits survive a deleted row and a changed definition', FULL, async 
   expect(await db.sql('SELECT count(*), sum(amount), sum(balance) FROM accounts')).toBe('49|343|4900');
 });
 
-test('a value that differs only for its collation, or is in a new column, is a conflict', FULL, async ({ ui, db }) => {
+test('a value that differs only for its collation, or is in a new column, is a conflict', async ({ ui, db }) => {
   await db.sql(`CREATE COLLATION caseless (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
     CREATE TABLE people (id int PRIMARY KEY, name text COLLATE caseless); INSERT INTO people VALUES (1, 'ann'), (2, 'bob')`);
   await openData(ui);
@@ -98,7 +98,7 @@ test('a form opens on the current policy, and fails if that changes meanwhile', 
   expect(await db.sql('SELECT qual, roles FROM pg_policies')).toBe('(id > 3)|{public}');
 });
 
-test('functions, views, roles and dropped tables are checked in the same way', FULL, async ({ ui, db, page }) => {
+test('functions, views, roles and dropped tables are checked in the same way', async ({ ui, db, page }) => {
   const body = (n: number): string => `CREATE OR REPLACE FUNCTION f() RETURNS int LANGUAGE sql AS 'SELECT ${n}'`;
   await db.sql(`${body(1)}; CREATE VIEW v AS SELECT 1 AS a; CREATE TABLE t (); CREATE ROLE contested`);
   await ui.logIn();
@@ -129,7 +129,7 @@ test('functions, views, roles and dropped tables are checked in the same way', F
   );
 });
 
-test('neither a second browser tab nor a saved query overwrites text', FULL, async ({ ui, db, page }) => {
+test('neither a second browser tab nor a saved query overwrites text', async ({ ui, db, page }) => {
   await ui.logIn();
   await ui.open('Query');
   await ui.write('SELECT 0');

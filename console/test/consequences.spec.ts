@@ -1,6 +1,6 @@
 // The user sees what will happen.
 
-import { expect, FULL, test } from './fixtures.ts';
+import { expect, test } from './fixtures.ts';
 
 test('Run executes the marked statement, and a parameter returns to NULL', async ({ ui, db, page }) => {
   await db.sql('CREATE TABLE items AS SELECT 1 AS n');
@@ -18,7 +18,7 @@ test('Run executes the marked statement, and a parameter returns to NULL', async
   await expect(ui.cells).toHaveText(['1', 'NULL']);
 });
 
-test('a delete counts the rows that it reaches, also in its own table', FULL, async ({ ui, db }) => {
+test('a delete counts the rows that it reaches, also in its own table', async ({ ui, db }) => {
   await db.sql(`CREATE TABLE a (id int PRIMARY KEY, parent int REFERENCES a ON DELETE CASCADE);
     CREATE TABLE b (id int PRIMARY KEY, a int REFERENCES a ON DELETE CASCADE) PARTITION BY HASH (id);
     CREATE TABLE b0 PARTITION OF b FOR VALUES WITH (MODULUS 1, REMAINDER 0);
@@ -41,7 +41,7 @@ test('a delete counts the rows that it reaches, also in its own table', FULL, as
   expect(await db.sql('SELECT (SELECT count(*) FROM a), (SELECT count(*) FROM b), count(b) FROM c')).toBe('1|1|1');
 });
 
-test('a new type and a drop say what they destroy', FULL, async ({ ui, db, page }) => {
+test('a new type and a drop say what they destroy', async ({ ui, db, page }) => {
   await db.sql(`CREATE TYPE pair AS (x int, y int);
     CREATE TABLE items (id int, price numeric, code text, size pair, CONSTRAINT positive CHECK (price > id));
     CREATE INDEX by_price ON items (price); CREATE VIEW cheap AS SELECT price FROM items; CREATE VIEW cheaper AS TABLE cheap;
@@ -104,7 +104,7 @@ test('a decimal comma is not lost in money', async ({ ui, db, page }) => {
   expect(await db.sql('SELECT price FROM prices')).toBe('$1.50');
 });
 
-test('an open dialog ends with its login', FULL, async ({ ui, db, page, cluster }) => {
+test('an open dialog ends with its login', async ({ ui, db, page, cluster }) => {
   await db.sql(
     `CREATE USER successor PASSWORD 'secret'; CREATE TABLE pay (id int PRIMARY KEY); INSERT INTO pay VALUES (1)`,
   );
@@ -129,7 +129,7 @@ test('an open dialog ends with its login', FULL, async ({ ui, db, page, cluster 
   await takeOver('postgres', cluster.password);
 });
 
-test('closing a dialog that runs says what has become of the change', FULL, async ({ ui, db, page }) => {
+test('closing a dialog that runs says what has become of the change', async ({ ui, db, page }) => {
   await db.sql('CREATE TABLE items (id int PRIMARY KEY, n int); INSERT INTO items VALUES (1, 0)');
   db.keepOpen('holder', 'BEGIN; UPDATE items SET n = 0');
   const sessions = (condition: string): Promise<string> =>
@@ -161,7 +161,7 @@ test('closing a dialog that runs says what has become of the change', FULL, asyn
   expect(await db.sql('SELECT n FROM items')).toBe('1');
 });
 
-test('draining or removing the node of the console says that the console stops', FULL, async ({ ui, cluster }) => {
+test('draining or removing the node of the console says that the console stops', async ({ ui, cluster }) => {
   await ui.logIn({ origin: cluster.origins[1] });
   await ui.open('Cluster');
   for (const button of ['Drain', 'Decommission']) {

@@ -1,6 +1,6 @@
 // The Data screen: values pass through the grid, an edit and an export unchanged.
 
-import { expect, test } from './fixtures.ts';
+import { expect, SHORT, test } from './fixtures.ts';
 
 const VALUES = {
   int8: '9223372036854775807',
@@ -120,7 +120,7 @@ test('an export of all pages follows filter and order, and saves nothing after a
   expect(downloads).toBe(0);
 });
 
-test('an edit keeps the line ends that it does not touch', async ({ ui, db, page }) => {
+test('an edit keeps the line ends that it does not touch', SHORT, async ({ ui, db, page }) => {
   await db.sql(
     String.raw`CREATE TABLE texts (id int PRIMARY KEY, body text); INSERT INTO texts VALUES (1, E'a\r\nb\nc\rd')`,
   );

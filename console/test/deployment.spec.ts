@@ -3,7 +3,7 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { Cluster } from './cluster.ts';
-import { test as base, expect, FULL } from './fixtures.ts';
+import { test as base, expect } from './fixtures.ts';
 import { Provider, startStore, type Store } from './services.ts';
 
 interface Services {
@@ -45,7 +45,7 @@ const test = base.extend<object, { services: Services }>({
 // The nodes make their own certificates.
 test.use({ ignoreHTTPSErrors: true });
 
-test('a role logs in over HTTPS with the token of an issuer', FULL, async ({ ui, db, page, cluster, services }) => {
+test('a role logs in over HTTPS with the token of an issuer', async ({ ui, db, page, cluster, services }) => {
   await db.sql('CREATE USER employee');
   await ui.logIn({
     origin: cluster.console.replace('http:', 'https:'),
@@ -63,7 +63,7 @@ test('a role logs in over HTTPS with the token of an issuer', FULL, async ({ ui,
   await expect(page.getByRole('alert')).toContainText('28000');
 });
 
-test('a saga is stuck while its service fails, and a retry completes it', FULL, async ({ ui, db, services }) => {
+test('a saga is stuck while its service fails, and a retry completes it', async ({ ui, db, services }) => {
   await db.sql(`CREATE SAGA pay(id int) AS (STEP book DO $$ SELECT 1 $$ PIVOT,
     STEP charge DO CALL http_post('bank', '/charge', to_jsonb($id)) RETRY (max 1)); SELECT saga_start('pay', ROW(1))`);
   await ui.logIn();
@@ -75,7 +75,7 @@ test('a saga is stuck while its service fails, and a retry completes it', FULL, 
   await expect(ui.panel('Sagas')).not.toContainText('503');
 });
 
-test('a table is backed up to an S3 store, and restored from it', FULL, async ({ ui, db, services: { store } }) => {
+test('a table is backed up to an S3 store, and restored from it', async ({ ui, db, services: { store } }) => {
   await db.sql(`CREATE TABLE items AS SELECT 'kept' AS name`);
   await expect.poll(store.isReady).toBe(true);
   await ui.logIn();
@@ -86,7 +86,7 @@ test('a table is backed up to an S3 store, and restored from it', FULL, async ({
   expect(await db.sql('TABLE items_restored')).toBe('kept');
 });
 
-test('Statements adds up the calls on all nodes', FULL, async ({ ui, db, page, cluster }) => {
+test('Statements adds up the calls on all nodes', async ({ ui, db, page, cluster }) => {
   await db.sql('CREATE TABLE numbers AS SELECT generate_series(1, 1000) AS n');
   const nodes = `SELECT count(DISTINCT node), sum(calls) FROM pg_statement_history JOIN pg_plans USING (userid, dbid, queryid, planid)
     WHERE query = 'SELECT sum(n) FROM numbers'`;
@@ -100,41 +100,42 @@ test('Statements adds up the calls on all nodes', FULL, async ({ ui, db, page, c
   await expect(row.getByRole('cell').nth(1)).toHaveText('60');
 });
 
-test(
-  'a save during which the leader fails is made once, and Overview warns of the next failure',
-  FULL,
-  async ({ ui, db, page, cluster }) => {
-    await db.sql('CREATE TABLE items (id serial PRIMARY KEY)');
-    const leader = Number(await db.sql(`SELECT id FROM pg_nodes WHERE role = 'leader'`));
-    await ui.logIn({ origin: cluster.origins[leader % 3] });
-    await ui.open('Data');
-    await expect(page.getByText('No rows')).toBeVisible();
-    for (const button of ['Add row', 'Stage', 'Review 1 change']) await ui.click(button);
-    let hasFailed = false;
-    await page.route('**/run', (route) => {
-      if (!hasFailed && route.request().postDataJSON().sql === 'COMMIT') {
-        hasFailed = true;
-        cluster.toggle(leader);
-      }
-      return route.continue();
-    });
-    // The user does what the dialog offers, until it closes.
-    await expect(async () => {
-      if (await ui.dialog.isVisible()) await ui.dialog.getByRole('button', { name: /^(Run|Check again)$/ }).click();
-      await expect(ui.dialog.getByText('Running…')).toBeHidden();
-      expect(await ui.dialog.isVisible()).toBe(false);
-    }).toPass();
-    expect(hasFailed).toBe(true);
-    await expect.poll(() => db.sql('SELECT count(*) FROM items').catch(String)).toBe('1');
-    await ui.open('Overview');
-    await expect(ui.panel('Health')).toContainText('One more failure would stop statements');
-    await ui.inspect('tolerance');
-    cluster.toggle(leader);
-    await expect(ui.panel('Health')).toContainText('3 of 3 nodes are live');
-  },
-);
+test('a save during which the leader fails is made once, and Overview warns of the next failure', async ({
+  ui,
+  db,
+  page,
+  cluster,
+}) => {
+  await db.sql('CREATE TABLE items (id serial PRIMARY KEY)');
+  const leader = Number(await db.sql(`SELECT id FROM pg_nodes WHERE role = 'leader'`));
+  await ui.logIn({ origin: cluster.origins[leader % 3] });
+  await ui.open('Data');
+  await expect(page.getByText('No rows')).toBeVisible();
+  for (const button of ['Add row', 'Stage', 'Review 1 change']) await ui.click(button);
+  let hasFailed = false;
+  await page.route('**/run', (route) => {
+    if (!hasFailed && route.request().postDataJSON().sql === 'COMMIT') {
+      hasFailed = true;
+      cluster.toggle(leader);
+    }
+    return route.continue();
+  });
+  // The user does what the dialog offers, until it closes.
+  await expect(async () => {
+    if (await ui.dialog.isVisible()) await ui.dialog.getByRole('button', { name: /^(Run|Check again)$/ }).click();
+    await expect(ui.dialog.getByText('Running…')).toBeHidden();
+    expect(await ui.dialog.isVisible()).toBe(false);
+  }).toPass();
+  expect(hasFailed).toBe(true);
+  await expect.poll(() => db.sql('SELECT count(*) FROM items').catch(String)).toBe('1');
+  await ui.open('Overview');
+  await expect(ui.panel('Health')).toContainText('One more failure would stop statements');
+  await ui.inspect('tolerance');
+  cluster.toggle(leader);
+  await expect(ui.panel('Health')).toContainText('3 of 3 nodes are live');
+});
 
-test('Overview finds rows outside their region', FULL, async ({ ui, db }) => {
+test('Overview finds rows outside their region', async ({ ui, db }) => {
   await db.sql(`CREATE TABLESPACE on_mars WITH (regions = 'mars'); CREATE TABLE rovers (id int) TABLESPACE on_mars`);
   await ui.logIn();
   await expect(ui.panel('Health')).toContainText('rows may be outside their regions');

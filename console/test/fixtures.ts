@@ -9,8 +9,8 @@ export { expect };
 
 export const HOSTILE = `=cmd()<img src=x onerror=alert(1)>"';--`;
 
-/** Only `make test-full` runs a test with these details. */
-export const FULL = { tag: '@full' };
+/** A test with these details belongs to the fixed share that runs without `FULL=1`. */
+export const SHORT = { tag: '@short' };
 
 /** The values of a form by label: a text, the state of a checkbox, or in an array the label of an option. */
 type Values = Record<string, string | boolean | [string]>;

@@ -2,7 +2,7 @@
 
 import type { Locator } from '@playwright/test';
 import { controlsTransaction, split } from '../src/sql/split.ts';
-import { expect, test } from './fixtures.ts';
+import { expect, SHORT, test } from './fixtures.ts';
 
 test('a script is split where psql splits it', () => {
   const statements = [
@@ -18,7 +18,7 @@ test('a script is split where psql splits it', () => {
   expect(found.map(controlsTransaction)).toEqual([false, false, false, false, true]);
 });
 
-test('each tab has its own transaction, and a statement can be cancelled', async ({ ui, db, page }) => {
+test('each tab has its own transaction, and a statement can be cancelled', SHORT, async ({ ui, db, page }) => {
   await db.sql('CREATE TABLE items (id int)');
   await ui.logIn();
   await ui.open('Query');

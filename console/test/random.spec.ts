@@ -4,7 +4,7 @@
 // exactly if those values are still stored, and must change nothing else.
 
 import type { Database } from './cluster.ts';
-import { Console, expect, FULL, test } from './fixtures.ts';
+import { Console, expect, test } from './fixtures.ts';
 
 const STEPS = 120;
 const SEED = Number(process.env.CONSOLE_SEED ?? Date.now() % 1e6);
@@ -133,7 +133,7 @@ async function changeColumns({ ui }: User, db: Database): Promise<void> {
   await expect(ui.page.locator('p.empty')).toHaveText('ALTER TABLE');
 }
 
-test('no saved value is lost without a conflict', FULL, async ({ ui, db, cluster, browser }) => {
+test('no saved value is lost without a conflict', async ({ ui, db, cluster, browser }) => {
   test.setTimeout(900_000);
   console.log(`CONSOLE_SEED=${SEED}`);
   await db.sql('CREATE TABLE t (id serial PRIMARY KEY, a text, b text)');

@@ -2,7 +2,7 @@
 
 import { identifier, literal } from '../src/sql/quote.ts';
 import { expectAccessible } from './accessibility.ts';
-import { expect, HOSTILE, SCREENS, test } from './fixtures.ts';
+import { expect, HOSTILE, SCREENS, SHORT, test } from './fixtures.ts';
 
 const MAX_FIRST_SCRIPT_BYTES = 200_000;
 
@@ -134,7 +134,7 @@ test('a role sees what its privileges allow, until it logs out', async ({ ui, db
   await expect.poll(() => db.sql(`SELECT count(*) FROM pg_stat_activity WHERE usename = 'reader'`)).toBe('0');
 });
 
-test('the first screen is small, and the keyboard reaches a table', async ({ ui, db, page }) => {
+test('the first screen is small, and the keyboard reaches a table', SHORT, async ({ ui, db, page }) => {
   await db.sql(`CREATE TABLE apples (id int); CREATE TABLE pears (id int); INSERT INTO pears VALUES (42)`);
   await ui.logIn();
   await ui.loaded();

@@ -2,33 +2,33 @@
 
 import { runnable } from '../src/screens/statements/runnable.ts';
 import { PHONE } from './accessibility.ts';
-import { expect, FULL, SCREENS, test } from './fixtures.ts';
+import { expect, SCREENS, test } from './fixtures.ts';
 
 const STUCK_SAGA = `CREATE TABLE parcels (id int PRIMARY KEY); INSERT INTO parcels VALUES (0);
   CREATE SAGA ship(id int) AS (STEP pay DO $$ SELECT 1 $$ PIVOT, STEP send DO $$ INSERT INTO parcels VALUES ($id) $$ RETRY (max 1));
   SELECT saga_start('ship', ROW(0)) AS id \\gset
   SELECT saga_wait(:id);`;
 
-test(
-  'Overview finds the problems of other databases, and calls unknown what a role cannot check',
-  FULL,
-  async ({ ui, db, cluster }, info) => {
-    await db.sql(`${STUCK_SAGA} CREATE USER watcher PASSWORD 'secret';
+test('Overview finds the problems of other databases, and calls unknown what a role cannot check', async ({
+  ui,
+  db,
+  cluster,
+}, info) => {
+  await db.sql(`${STUCK_SAGA} CREATE USER watcher PASSWORD 'secret';
     CREATE BACKUP SCHEDULE resting TO '${info.outputPath('backups')}'; SELECT pg_pause_job(jobid) FROM pg_backup_schedules`);
-    await ui.logIn({ database: 'postgres' });
-    const health = ui.panel('Health');
-    await expect(health).toContainText(`1 saga is stuck in ${db.name}.`);
-    await expect(health).toContainText('1 backup schedule is paused.');
-    await ui.inspect('problems');
-    await db.sql(`DROP BACKUP SCHEDULE resting; SELECT saga_skip(id, 'over') FROM pg_sagas`);
-    await ui.click('Log out');
-    await ui.logIn({ role: 'watcher', password: 'secret', origin: cluster.console });
-    await expect(health).toContainText(/unknown\s*The sagas of other roles could not be checked/);
-    await expect(health).not.toContainText('All checks pass');
-  },
-);
+  await ui.logIn({ database: 'postgres' });
+  const health = ui.panel('Health');
+  await expect(health).toContainText(`1 saga is stuck in ${db.name}.`);
+  await expect(health).toContainText('1 backup schedule is paused.');
+  await ui.inspect('problems');
+  await db.sql(`DROP BACKUP SCHEDULE resting; SELECT saga_skip(id, 'over') FROM pg_sagas`);
+  await ui.click('Log out');
+  await ui.logIn({ role: 'watcher', password: 'secret', origin: cluster.console });
+  await expect(health).toContainText(/unknown\s*The sagas of other roles could not be checked/);
+  await expect(health).not.toContainText('All checks pass');
+});
 
-test('Overview finds a lost slot', FULL, async ({ ui, db }) => {
+test('Overview finds a lost slot', async ({ ui, db }) => {
   await db.sql(`SELECT pg_create_logical_replication_slot('neglected', 'wal2json'); ALTER SYSTEM SET max_slot_wal_keep_size = '1MB'; SELECT pg_reload_conf();
     CREATE TABLE filler (body text); INSERT INTO filler SELECT repeat(md5(n::text), 300) FROM generate_series(1, 300) n`);
   await ui.logIn();
@@ -38,7 +38,7 @@ test('Overview finds a lost slot', FULL, async ({ ui, db }) => {
   );
 });
 
-test('a prepared transaction is the root of those that it blocks', FULL, async ({ ui, db }) => {
+test('a prepared transaction is the root of those that it blocks', async ({ ui, db }) => {
   await db.sql(`CREATE TABLE stock AS SELECT 0 AS n; BEGIN; UPDATE stock SET n = 1; PREPARE TRANSACTION 'order 7'`);
   db.keepOpen('victim', 'UPDATE stock SET n = 2');
   await ui.logIn();
@@ -53,7 +53,7 @@ test('a prepared transaction is the root of those that it blocks', FULL, async (
 test.describe(() => {
   test.use({ timezoneId: 'Asia/Kolkata' });
 
-  test('times are in UTC, whatever the zones of the browser and the database', FULL, async ({ ui, db, page }) => {
+  test('times are in UTC, whatever the zones of the browser and the database', async ({ ui, db, page }) => {
     await db.sql(`ALTER DATABASE ${db.name} SET TimeZone = 'America/Lima'; CREATE TABLE marks AS SELECT 1 AS n`);
     const time = await db.sql(`SELECT clock_timestamp() AT TIME ZONE 'UTC'; UPDATE marks SET n = 2`);
     const labels = new Set<string>();
@@ -82,28 +82,28 @@ test.describe(() => {
   });
 });
 
-test(
-  'History stays at its time, and restores rows that refer to each other after ADD COLUMN',
-  FULL,
-  async ({ ui, db, page }) => {
-    await db.sql(`CREATE TABLE staff (id int PRIMARY KEY, boss int REFERENCES staff ON DELETE SET NULL, name text);
+test('History stays at its time, and restores rows that refer to each other after ADD COLUMN', async ({
+  ui,
+  db,
+  page,
+}) => {
+  await db.sql(`CREATE TABLE staff (id int PRIMARY KEY, boss int REFERENCES staff ON DELETE SET NULL, name text);
     INSERT INTO staff VALUES (1, 2, 'ann'), (2, 3, 'bob'), (3, 2, 'cy'); CREATE USER keeper PASSWORD 'secret'; ALTER TABLE staff OWNER TO keeper`);
-    const time = await db.sql(`SELECT clock_timestamp(); DELETE FROM staff WHERE id > 1;
+  const time = await db.sql(`SELECT clock_timestamp(); DELETE FROM staff WHERE id > 1;
     ALTER TABLE staff ADD COLUMN level int DEFAULT 5; ALTER TABLE staff RENAME name TO called`);
-    await ui.logIn({ role: 'keeper', password: 'secret' });
-    await ui.open('Data');
-    await ui.click('History');
-    await expect(page.getByLabel('As of')).toHaveValue(/^\d{4}-.*\+00$/);
-    await page.getByLabel('As of').fill(time);
-    await page.keyboard.press('Enter');
-    await expect(page.getByText('3 rows changed or deleted since')).toBeVisible();
-    await ui.inspect('history');
-    await ui.submit('Restore 3 rows', {}, 'INSERT');
-    expect(await db.sql('TABLE staff ORDER BY id')).toBe('1|2|ann|5\n2|3|bob|5\n3|2|cy|5');
-  },
-);
+  await ui.logIn({ role: 'keeper', password: 'secret' });
+  await ui.open('Data');
+  await ui.click('History');
+  await expect(page.getByLabel('As of')).toHaveValue(/^\d{4}-.*\+00$/);
+  await page.getByLabel('As of').fill(time);
+  await page.keyboard.press('Enter');
+  await expect(page.getByText('3 rows changed or deleted since')).toBeVisible();
+  await ui.inspect('history');
+  await ui.submit('Restore 3 rows', {}, 'INSERT');
+  expect(await db.sql('TABLE staff ORDER BY id')).toBe('1|2|ann|5\n2|3|bob|5\n3|2|cy|5');
+});
 
-test('each dropped table can be restored, and its schema is not guessed', FULL, async ({ ui, db, page }, info) => {
+test('each dropped table can be restored, and its schema is not guessed', async ({ ui, db, page }, info) => {
   const location = info.outputPath('backups');
   await db.sql(`CREATE SCHEMA shop; CREATE TABLE items AS SELECT 'public' AS s; CREATE TABLE shop.items AS SELECT 'shop' AS s;
     CREATE TABLE shop.tags (); CREATE SCHEMA old; CREATE TABLE old.notes AS SELECT 'old' AS s`);
@@ -129,7 +129,7 @@ test('each dropped table can be restored, and its schema is not guessed', FULL, 
   expect(await db.sql('TABLE shop.items; TABLE old.notes')).toBe('shop\nold');
 });
 
-test('column grants are listed, and a revoke without effect fails', FULL, async ({ ui, db, page }) => {
+test('column grants are listed, and a revoke without effect fails', async ({ ui, db, page }) => {
   await db.sql(`CREATE ROLE deputy; CREATE ROLE intern; CREATE TABLE a (x int, y int); GRANT SELECT (y) ON a TO intern;
     CREATE TABLE b (); GRANT SELECT ON b TO deputy WITH GRANT OPTION; GRANT CREATE ON SCHEMA public TO deputy WITH GRANT OPTION;
     SET ROLE deputy; GRANT SELECT ON b TO intern; GRANT CREATE ON SCHEMA public TO intern`);
@@ -152,7 +152,7 @@ test('column grants are listed, and a revoke without effect fails', FULL, async 
   await expect(ui.dialog.getByRole('alert')).toContainText('intern keeps SELECT on public.b');
 });
 
-test(`the view as a role has that role's settings, and not the viewer's`, FULL, async ({ ui, db, page }) => {
+test(`the view as a role has that role's settings, and not the viewer's`, async ({ ui, db, page }) => {
   await db.sql(`CREATE ROLE north IN ROLE pg_read_all_data; CREATE ROLE nobody IN ROLE pg_read_all_data;
     ALTER ROLE north SET app.tenant = 3; ALTER ROLE north IN DATABASE ${db.name} SET app.tenant = 2;
     ALTER ROLE postgres IN DATABASE ${db.name} SET app.tenant = 1;
@@ -167,7 +167,7 @@ test(`the view as a role has that role's settings, and not the viewer's`, FULL, 
   await expect(page.getByText('No rows')).toBeVisible();
 });
 
-test('the effect of an index is shown for its own schema', FULL, async ({ ui, db }) => {
+test('the effect of an index is shown for its own schema', async ({ ui, db }) => {
   const table = (schema: string): string => `CREATE SCHEMA ${schema};
     CREATE TABLE ${schema}.orders AS SELECT n FROM generate_series(1, 5000) n; ANALYZE ${schema}.orders;`;
   const search = 'SELECT n FROM b.orders WHERE n = 7;';
@@ -179,7 +179,7 @@ test('the effect of an index is shown for its own schema', FULL, async ({ ui, db
   await ui.inspect('effect');
 });
 
-test('the writes of a table are compared only with themselves', FULL, async ({ ui, db }) => {
+test('the writes of a table are compared only with themselves', async ({ ui, db }) => {
   const each = (sql: (table: string) => string, times = 1): string =>
     ['alike', 'unlike'].map((it) => `${sql(it)};`.repeat(times)).join('');
   const search = (times: number): string => each((table) => `SELECT n FROM ${table} WHERE n = 7`, times);
@@ -195,7 +195,7 @@ test('the writes of a table are compared only with themselves', FULL, async ({ u
   await expect(writes).toHaveText([/\d.*s → \d.*s/, '– → –']);
 });
 
-test('a role can open each list of a schema that it may not use', FULL, async ({ ui, db, page }) => {
+test('a role can open each list of a schema that it may not use', async ({ ui, db, page }) => {
   await db.sql(`CREATE USER outsider PASSWORD 'secret'; CREATE SCHEMA closed; CREATE TABLE closed.items (id serial)`);
   await ui.logIn({ role: 'outsider', password: 'secret' });
   await ui.open('Schema', 'Sequences');
@@ -219,7 +219,7 @@ test('a statement of the history can be planned', async ({ db }) => {
   expect(plans.match(/Aggregate/g)).toHaveLength(2);
 });
 
-test('Open in Plan explains a statement with an interval and a grouping', FULL, async ({ ui, db, page }) => {
+test('Open in Plan explains a statement with an interval and a grouping', async ({ ui, db, page }) => {
   await db.sql(`CREATE TABLE events AS SELECT now() AS t FROM generate_series(1, 2000);
     ${`SELECT date_trunc('day', t), count(*) FROM events WHERE t > now() - interval '1 day' GROUP BY date_trunc('day', t);`.repeat(20)}`);
   await ui.logIn();
@@ -230,7 +230,7 @@ test('Open in Plan explains a statement with an interval and a grouping', FULL, 
   await expect(ui.panel('Plan')).toContainText('Aggregate');
 });
 
-test('a repaired saga has no error, and older sagas can be reached', FULL, async ({ ui, db }) => {
+test('a repaired saga has no error, and older sagas can be reached', async ({ ui, db }) => {
   await db.sql(`${STUCK_SAGA} DELETE FROM parcels; SELECT saga_retry(:id, 'again'); SELECT saga_wait(:id);
     SELECT saga_start('ship', ROW(n)) FROM generate_series(1, 25) n`);
   await ui.logIn();
@@ -245,7 +245,7 @@ test('a repaired saga has no error, and older sagas can be reached', FULL, async
   await expect(ui.panel('Sagas')).not.toContainText('parcels_pkey');
 });
 
-test(`each screen fits a phone's width`, FULL, async ({ ui, db, page }) => {
+test(`each screen fits a phone's width`, async ({ ui, db, page }) => {
   await db.sql(`CREATE TABLE items (id int PRIMARY KEY, name text); INSERT INTO items VALUES (1, 'one')`);
   await page.setViewportSize(PHONE);
   await ui.logIn();

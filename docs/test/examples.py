@@ -27,15 +27,6 @@ from pages import Block
 PORT_PREFIX = re.compile(r"\b(543|544|743|808|809)(?=\d\b|\$)")
 # Ports 2000 to 4999 are below those that the kernel and the other tests assign.
 FREE_PREFIXES = range(200, 500)
-# The process groups of the running scenarios, which a terminal's Ctrl-C does not reach.
-process_groups: set[int] = set()
-
-
-def interrupt() -> None:
-    """Terminates the running scenarios, which then fail and clean up."""
-    for group in list(process_groups):
-        with contextlib.suppress(ProcessLookupError):
-            os.killpg(group, signal.SIGTERM)
 
 
 def reserve_ports(cleanup: contextlib.ExitStack) -> str:
@@ -66,13 +57,16 @@ def run_shell(script: str, directory: Path, env: dict[str, str], timeout: int) -
     """Returns why the script failed, if it did. Kills the servers that it has started."""
     arguments = ["bash", "-euo", "pipefail", "-c", script]
     with subprocess.Popen(arguments, cwd=directory, env=env, stdin=subprocess.DEVNULL, start_new_session=True) as shell:
-        process_groups.add(shell.pid)
         try:
             return f"exit status {shell.returncode}" if shell.wait(timeout) else None
         except subprocess.TimeoutExpired:
             return f"still running after {timeout} s"
+        except KeyboardInterrupt:
+            # A terminal's Ctrl-C does not reach the scenario's process group, whose traps have to run.
+            os.killpg(shell.pid, signal.SIGTERM)
+            shell.wait(timeout)
+            raise
         finally:
-            process_groups.remove(shell.pid)
             with contextlib.suppress(ProcessLookupError):
                 os.killpg(shell.pid, signal.SIGKILL)
 

@@ -42,6 +42,7 @@ A failure has `error` (`deadline`, `unknown`, `aborted`, `application`, `cancele
 `message` with all its causes, and `key` for `unknown`.
 """
 
+import functools
 import itertools
 import json
 import re
@@ -50,11 +51,26 @@ import threading
 import time
 from concurrent.futures import Future
 from decimal import Decimal
+from pathlib import Path
 from typing import Any
 
-from cluster import TIMEOUT
+from servers import ENVIRONMENT, TIMEOUT
 
 Response = dict[str, Any]
+
+BUILD = Path(__file__).with_name("build.sh")
+LIBRARIES = {"python": "python", "python-async": "python", "js": "js", "go": "go", "rust": "rust"}
+ORMS = {"django": "python", "sqlalchemy": "python", "sqlalchemy-async": "python"}
+ORMS |= {"sequelize": "js", "gorm": "go", "diesel": "rust"}
+LANGUAGES = LIBRARIES | ORMS
+"""The language of each agent."""
+
+
+@functools.cache
+def build(language: str, profile: str) -> list[str]:
+    """Builds the program of a language's agents, and returns the command that starts it."""
+    done = subprocess.run([BUILD, "agent", language, profile], stdout=subprocess.PIPE, text=True, check=True)
+    return done.stdout.splitlines()
 
 
 def encode(value: object) -> str:
@@ -66,9 +82,11 @@ def decode(text: str) -> Any:
 
 
 class Agent:
-    def __init__(self, command: list[str]) -> None:
-        self.name = command[-1]
-        self._process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, bufsize=1)
+    def __init__(self, name: str, profile: str = "dev") -> None:
+        """`profile` is Cargo's, for the agents in Rust."""
+        self.name = name
+        command, pipe = [*build(LANGUAGES[name], profile), name], subprocess.PIPE
+        self._process = subprocess.Popen(command, env=ENVIRONMENT, stdin=pipe, stdout=pipe, text=True, bufsize=1)
         self._ids = itertools.count(1)
         self._pending: dict[int, Future[Response]] = {}
         self._lock = threading.Lock()

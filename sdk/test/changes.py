@@ -3,10 +3,10 @@
 import re
 from typing import Any
 
-from cluster import eventually
 from documents import TABLE, Collection
 from proxy import Cut
 from scenarios import Context, Scenario, expect, fails, succeeds
+from servers import eventually
 
 BIG = 2**70 + 1
 SLOT = "FROM pg_replication_slots WHERE slot_name = 'feed'"

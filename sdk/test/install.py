@@ -1,14 +1,14 @@
 """Installs each library into new projects, from git (at HEAD) and from its package, and runs the first example of its README."""
 
-import os
 import re
 import subprocess
 import sys
-import time
 from pathlib import Path
 from typing import NamedTuple
 
-from cluster import Cluster
+from agent import BUILD
+from app_cluster import AppCluster
+from servers import CACHE, ENVIRONMENT
 
 SDK = Path(__file__).resolve().parent.parent
 GO_PROGRAM = """package main
@@ -60,22 +60,24 @@ PROJECTS = {
 }
 
 
-def check(cluster: Cluster, cache: Path, libraries: list[str]) -> None:
-    repository, dist = cluster.directory / "repository.git", cluster.directory / "dist"
+def build_packages(directory: Path) -> dict[str, str]:
+    """Returns the variables `URL` and `DIST`, with which the projects find the repository and the packages."""
+    repository, dist = directory / "repository.git", directory / "dist"
     subprocess.run(["git", "clone", "-q", "--bare", SDK.parent, repository], check=True)
-    subprocess.run([SDK / "test" / "run.sh", "package", dist], check=True, stdout=subprocess.DEVNULL)
-    env = os.environ | {"URL": repository.as_uri(), "DIST": str(dist), "DATABASE_URL": cluster.url(), "PYTHON": sys.executable}
-    env["CARGO_TARGET_DIR"] = str(cache / "rust")
-    for library in libraries:
-        project = PROJECTS[library]
-        example = re.findall(r"```\w+\n(.*?)```", (SDK / library / "README.md").read_text(), re.DOTALL)[0]
-        for source, install in (("git", project.from_git), ("package", project.from_package)):
-            began, directory = time.monotonic(), cluster.directory / f"{library}-from-{source}"
-            directory.mkdir()
-            (directory / project.file).write_text(project.frame.format(example))
-            cluster.sql("DROP TABLE IF EXISTS visits")
-            command = ["sh", "-ec", f"{install}; {project.run}"]
-            done = subprocess.run(command, cwd=directory, env=env, capture_output=True, text=True)
-            assert done.returncode == 0, f"{library} from {source}: {done.stderr}"
-            assert cluster.value("SELECT count(*) FROM visits") == 1
-            print(f"ok    {library:13}{f'from {source}':20}{time.monotonic() - began:5.1f} s", flush=True)
+    subprocess.run([BUILD, "package", dist], check=True, stdout=subprocess.DEVNULL)
+    return {"URL": repository.as_uri(), "DIST": str(dist)}
+
+
+def check(cluster: AppCluster, packages: dict[str, str], library: str) -> None:
+    env = ENVIRONMENT | packages | {"DATABASE_URL": cluster.url(), "PYTHON": sys.executable}
+    env |= {"CARGO_TARGET_DIR": str(CACHE / "sdk/rust"), "PATH": f"{CACHE}/go/bin:{env['PATH']}"}
+    project = PROJECTS[library]
+    example = re.findall(r"```\w+\n(.*?)```", (SDK / library / "README.md").read_text(), re.DOTALL)[0]
+    for source, install in (("git", project.from_git), ("package", project.from_package)):
+        directory = cluster.directory / f"{library}-from-{source}"
+        directory.mkdir()
+        (directory / project.file).write_text(project.frame.format(example))
+        cluster.sql("DROP TABLE IF EXISTS visits")
+        done = subprocess.run(["sh", "-ec", f"{install}; {project.run}"], cwd=directory, env=env, capture_output=True, text=True)
+        assert done.returncode == 0, f"{library} from {source}: {done.stderr}"
+        assert cluster.value("SELECT count(*) FROM visits") == 1

@@ -7,9 +7,9 @@ import dataclasses
 import itertools
 from collections.abc import Collection, Mapping, Sequence
 
-from cluster import eventually
 from proxy import COMMIT, STATEMENT, Cut, Proxy
 from scenarios import BUSY, Context, sql
+from servers import eventually
 
 SCHEMA = """
     SET ROLE app;

@@ -9,8 +9,9 @@ import statistics
 import time
 from typing import NamedTuple
 
-from agent import Agent
-from cluster import Cluster
+import scenarios
+from agent import LIBRARIES, Agent
+from app_cluster import AppCluster
 
 BLOCK = 40
 """Queries in a row on one side."""
@@ -39,7 +40,7 @@ def measure(agent: Agent, query: str, side: str) -> Block:
     return Block(statistics.median(nanoseconds) / 1e3, (agent.cpu_seconds() - before) * 1e6 / BLOCK)
 
 
-def compare(cluster: Cluster, agent: Agent, query: str) -> list[tuple[Block, Block]]:
+def compare(cluster: AppCluster, agent: Agent, query: str) -> list[tuple[Block, Block]]:
     """Pairs of the driver's and the library's block."""
     pairs: list[tuple[Block, Block]] = []
     for _ in range(CONNECTIONS):
@@ -58,14 +59,22 @@ def compare(cluster: Cluster, agent: Agent, query: str) -> list[tuple[Block, Blo
     return pairs
 
 
-def report(cluster: Cluster, commands: dict[str, list[str]]) -> None:
-    cluster.sql(SETUP)
+def report(cluster: AppCluster) -> None:
+    cluster.create_role()
+    for script in scenarios.SCHEMA, scenarios.RESET, SETUP:
+        cluster.sql(script)
     print(f"{'':31}{'latency, µs':^26}{'client CPU, µs':^26}\n{'':31}" + "   driver  library   ratio" * 2 + "  queries")
-    for name, command in commands.items():
-        with contextlib.closing(Agent(command)) as agent:
+    for name in LIBRARIES:
+        # Unoptimized code would say nothing about the overhead.
+        with contextlib.closing(Agent(name, "release")) as agent:
             for query, title in QUERIES.items():
                 pairs, line = compare(cluster, agent, query), f"{name:17}{title:18}"
                 for column in range(len(Block._fields)):
                     line += "".join(f"{statistics.median(pair[side][column] for pair in pairs):9.1f}" for side in (0, 1))
                     line += f"{statistics.median(library[column] / driver[column] for driver, library in pairs):8.3f}"
                 print(f"{line}{len(pairs) * BLOCK:9}", flush=True)
+
+
+if __name__ == "__main__":
+    with AppCluster() as started:
+        report(started)

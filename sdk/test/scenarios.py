@@ -7,6 +7,7 @@ import contextlib
 import dataclasses
 import itertools
 import random
+import re
 import signal
 import time
 from collections.abc import Callable, Iterator
@@ -14,8 +15,9 @@ from concurrent.futures import Future
 from typing import Any
 
 from agent import Agent, Response
-from cluster import PASSWORD, TIMEOUT, Cluster, Node, eventually, reserve_port
+from app_cluster import PASSWORD, AppCluster
 from proxy import Cut, Proxy
+from servers import TIMEOUT, Phantom, eventually, reserve_port
 
 ACCOUNTS, WORKERS = 100, 16
 SCHEMA = """
@@ -42,7 +44,7 @@ BUSY = "SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND state <>
 
 @dataclasses.dataclass
 class Context:
-    cluster: Cluster
+    cluster: AppCluster
     agent: Agent
 
     def ledger(self) -> list[int]:
@@ -96,7 +98,7 @@ def growing_timeouts() -> Iterator[int]:
 
 
 def dead_first_host(cx: Context) -> None:
-    dead = f"127.0.0.1:{reserve_port(cx.cluster.cleanup)}"
+    dead = f"127.0.0.1:{reserve_port(cx.cluster)}"
     cx.agent.open(cx.cluster.url([dead, cx.cluster.nodes[0].address]))
     expect(succeeds(cx.agent.transaction(note(1))), "1")
 
@@ -118,7 +120,7 @@ def join_and_drain(cx: Context) -> None:
     cluster, first = cx.cluster, cx.cluster.nodes[0]
     cx.agent.open(cluster.url([first.address]))
 
-    def knows(node: Node) -> bool:
+    def knows(node: Phantom) -> bool:
         # A lost connection triggers a discovery, which otherwise takes up to 30 s.
         cluster.sql(
             "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'app' AND state = 'idle' "
@@ -127,7 +129,7 @@ def join_and_drain(cx: Context) -> None:
         succeeds(cx.agent.transaction(sql("SELECT 'up'")))
         return node.address in cx.agent.result("nodes")
 
-    joiner = Node(cluster)
+    joiner = cluster.new_node()
     joiner.start()
     joiner.await_ready()
     eventually("the new node to be discovered", lambda: knows(joiner))
@@ -250,11 +252,16 @@ def cancel(cx: Context) -> None:
 
 def follower_reads(cx: Context) -> None:
     cx.agent.open(cx.cluster.url())
-    before = sum(node.follower_reads() for node in cx.cluster.nodes)
+
+    def count() -> int:
+        metrics = "".join(node.get("/metrics") for node in cx.cluster.nodes)
+        return sum(map(int, re.findall(r"^phantomdb_follower_reads_total\S* (\d+)", metrics, re.MULTILINE)))
+
+    before = count()
 
     def is_counted() -> bool:
         expect(cx.read("follower", "SELECT count(*)::text FROM account"), str(ACCOUNTS))
-        return sum(node.follower_reads() for node in cx.cluster.nodes) > before
+        return count() > before
 
     eventually("a read on a follower", is_counted)
     settings = "SELECT concat_ws(' ', current_setting('phantom.read_from'), current_setting('transaction_read_only'))"
@@ -298,7 +305,7 @@ def security(cx: Context) -> None:
         "another CA": cluster.url(ca="other-ca"),
         "another host name": cluster.url([f"localhost:{cluster.nodes[0].port}"]),
         "a wrong password": cluster.url(password=f"{PASSWORD}-2"),
-        "a dead host": cluster.url([f"127.0.0.1:{reserve_port(cluster.cleanup)}"]),
+        "a dead host": cluster.url([f"127.0.0.1:{reserve_port(cluster)}"]),
         "an invalid port": cluster.url(["127.0.0.1:port"]),
         "an invalid escape": cluster.url(password=f"{PASSWORD}%zz"),
         "an unescaped slash": cluster.url(password=f"{PASSWORD}/2"),
@@ -315,5 +322,3 @@ def security(cx: Context) -> None:
 Scenario = Callable[[Context], None]
 OF_ORMS: list[Scenario] = [dead_first_host, cuts, errors, deadline, security]
 OF_LIBRARIES: list[Scenario] = [*OF_ORMS, unknown_at_deadline, cancel, follower_reads, sagas, discovery, paused_leader]
-"""`make test-sdk` runs these two lists."""
-SLOW: list[Scenario] = [join_and_drain]

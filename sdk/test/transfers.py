@@ -9,8 +9,9 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from agent import Agent
-from cluster import Cluster, eventually
+from app_cluster import AppCluster
 from scenarios import ACCOUNTS, WORKERS, expect
+from servers import eventually
 
 NUMBERS = 10_000_000
 """How many transfer numbers each agent has."""
@@ -22,7 +23,7 @@ STALL_SECONDS = 0.2
 
 @dataclasses.dataclass
 class Context:
-    cluster: Cluster
+    cluster: AppCluster
     agents: dict[str, Agent]
     transfers: int
     kills: int
@@ -73,7 +74,7 @@ class Load:
         return f"\n      {self.name:17}{len(self._plan)} transfers, {kills} leader kills, {sum(self.retries)} retries, "
 
 
-def kill_leader(cluster: Cluster, stall: bool) -> None:
+def kill_leader(cluster: AppCluster, stall: bool) -> None:
     """Few commits are in doubt at a random moment. While the followers stall, commits pile up that they then complete."""
     leader = cluster.leader()
     followers = [node for node in cluster.nodes if node is not leader and stall]
@@ -86,7 +87,7 @@ def kill_leader(cluster: Cluster, stall: bool) -> None:
     leader.start()
 
 
-def run_round(cluster: Cluster, loads: list[Load], kill: int, total: int) -> None:
+def run_round(cluster: AppCluster, loads: list[Load], kill: int, total: int) -> None:
     """Kills the leader while all workers of all agents are busy, and continues until each agent has made `total` transfers."""
     cluster.await_ready()
     killed, warm = threading.Event(), {load: len(load.retries) + 2 * WORKERS for load in loads}

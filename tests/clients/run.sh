@@ -3,16 +3,14 @@
 # PGSSLMODE=verify-full and PGSSLROOTCERT. `make drivers` starts a server and calls this; arguments choose drivers.
 set -u
 here=$(cd "$(dirname "$0")" && pwd)
-cache=${PHANTOMDB_CLIENTS_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb/clients}
+cache=${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb/clients
 mkdir -p "$cache"
 all="psql psycopg psycopg2 asyncpg node-postgres pgx tokio-postgres pgjdbc"
 all="$all django sqlalchemy sequelize gorm hibernate diesel prisma tools"
 [ $# -gt 0 ] && all="$*"
 export PYTHONDONTWRITEBYTECODE=1
+with_python=$here/../with-python.sh
 
-python_ready() {
-    "$here/../../scripts/venv.sh" "$cache/venv" "$here/python/requirements.txt" >/dev/null
-}
 # Copies the directory $1 and installs its packages there. None needs its install scripts.
 node_ready() {
     cp -R "$here/$1" "$cache/" &&
@@ -42,12 +40,11 @@ lint() {
 
 one() {
     case "$1" in
-        install-python) python_ready ;;
         install-node|install-prisma) node_ready "${1#install-}" ;;
         install-hibernate) hibernate_ready ;;
         psql) sh "$here/psql/run.sh" ;;
-        psycopg|psycopg2|asyncpg) python_ready && "$cache/venv/bin/python" "$here/python/$1_client.py" ;;
-        django|sqlalchemy) python_ready && apart "$cache/venv/bin/python" "$here/python/$1_client.py" ;;
+        psycopg|psycopg2|asyncpg) "$with_python" python "$here/python/$1_client.py" ;;
+        django|sqlalchemy) apart "$with_python" python "$here/python/$1_client.py" ;;
         node-postgres) node_ready node && node "$cache/node/main.mjs" ;;
         sequelize) node_ready node && apart node "$cache/node/sequelize.mjs" ;;
         pgx) (cd "$here/go" && GOFLAGS=-mod=mod go run .) ;;

@@ -9,15 +9,12 @@ import secrets
 import signal
 import subprocess
 import threading
-import unittest
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from cluster import TIMEOUT, eventually
-from servers import BINARY, ENVIRONMENT, Phantom
+from servers import BINARY, ENVIRONMENT, TIMEOUT, Phantom, eventually
 
 REPOSITORY = Path(__file__).resolve().parents[2]
-long = unittest.skipUnless(os.environ.get("LONG"), "LONG=1 runs it")
 
 
 def run(*words):
@@ -39,10 +36,6 @@ class Node(Phantom):
     def start(self):
         self.command = ["env", *self.variables, *self.plain_command, *self.key_options]
         super().start()
-
-    def stop(self):
-        self.process.terminate()
-        assert self.process.wait(TIMEOUT) == 0, self.log()
 
     def reload(self):
         self.process.send_signal(signal.SIGHUP)

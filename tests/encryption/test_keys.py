@@ -7,9 +7,9 @@ import subprocess
 import unittest
 
 import psycopg2
-from cluster import eventually, reserve_port
-from nodes import REPOSITORY, Node, Search, long, repeating, run
-from servers import BINARY
+from nodes import REPOSITORY, Node, Search, repeating, run
+from selection import long, short
+from servers import BINARY, eventually, reserve_port
 
 FINISHED = "all files have the active data key"
 
@@ -42,6 +42,7 @@ class Keys(unittest.TestCase):
         self.assertNotIn(self.node.keys[0][:32], done.stderr)
         self.assertEqual((done.returncode, self.node.digests()), (1, before))
 
+    @short
     def test_conversion_and_rotation_under_writes(self):
         node = self.start(Node(encrypted=False))
         self.assertEqual(node.admin.sql("SELECT state, master_key FROM pg_encryption_keys"), [("plaintext", None)])
@@ -62,6 +63,7 @@ class Keys(unittest.TestCase):
         self.assertEqual(node.admin.sql(view), [(node.status()["master_key"], second, "active", True, True)])
         self.assertEqual(node.admin.sql(f"CREATE ROLE guest; SET ROLE guest; {view}"), [])
 
+    @short
     def test_a_wrong_or_missing_key_changes_no_byte(self):
         node = self.start(Node())
         node.await_rewritten()
@@ -222,4 +224,4 @@ class Keys(unittest.TestCase):
         self.check_rows()
         node.kill()
         node.plain_command[0] = older
-        self.check_refused("it has encryption")
+        self.check_refused("written by a newer version")

@@ -9,9 +9,9 @@ import subprocess
 import unittest
 from http.client import HTTPConnection
 
-from cluster import TIMEOUT, eventually, reserve_port
-from nodes import REPOSITORY, Node, Search, long, repeating
-from servers import BINARY, ENVIRONMENT
+from nodes import REPOSITORY, Node, Search, repeating
+from selection import long
+from servers import BINARY, ENVIRONMENT, TIMEOUT, eventually, reserve_port
 
 DIGEST = "SELECT count(*), sum(hashtext(k || v)) FROM t"
 

@@ -1,8 +1,7 @@
 #!/bin/sh
 # `make api-fuzz`: schemathesis against the HTTP API of the server that with-server has started. Arguments go to schemathesis.
 set -eu
-venv=${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb/schemathesis
-"$(dirname "$0")/../../scripts/venv.sh" "$venv" "$(dirname "$0")/requirements.txt" >/dev/null
+with_python=$(realpath "$(dirname "$0")/../with-python.sh")
 
 api=http://127.0.0.1:$PHANTOMDB_HTTP_PORT/api/v1
 description=$(realpath "$(dirname "$0")/../../server/src/http/api/openapi.json")
@@ -25,8 +24,8 @@ fuzz() {
 [checks.positive_data_acceptance]
 expected-statuses = ["2xx", "400", "401", "403", "404", "409", "422"]
 EOF
-    "$venv/bin/schemathesis" run "$description" --url "$api" --checks all --seed 1 --max-examples 200 --auth "$PGUSER:" \
-        --header "Cookie: $cookie" --header "X-PhantomDB-Token: $token" --header "Content-Type: application/json" "$@"
+    "$with_python" --group api-fuzz schemathesis run "$description" --url "$api" --checks all --seed 1 --max-examples 200 \
+        --auth "$PGUSER:" --header "Cookie: $cookie" --header "X-PhantomDB-Token: $token" --header "Content-Type: application/json" "$@"
 }
 
 fuzz --exclude-operation-id-regex '^(logOut|closeSession|openSession|logIn)$' "$@"

@@ -11,8 +11,7 @@ import threading
 from pathlib import Path
 from typing import Any, Self
 
-from cluster import eventually
-from servers import Database
+from servers import Database, eventually
 
 SOURCES = Path(__file__).with_suffix("")
 JARS = Path(sys.prefix).with_name("debezium")

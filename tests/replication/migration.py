@@ -3,9 +3,8 @@
 import subprocess
 import threading
 
-from cluster import TIMEOUT
-from servers import BINARY, POSTGRES_15, Database
-from support import Case
+from databases import Case
+from servers import BINARY, POSTGRES_15, TIMEOUT, Database
 
 LEFTOVERS = """SELECT slot_name FROM pg_replication_slots WHERE database = current_database() AND NOT temporary
     UNION ALL SELECT pubname FROM pg_publication UNION ALL SELECT nspname FROM pg_namespace WHERE nspname ~ '^phantomdb'

@@ -2,8 +2,8 @@
 
 import functools
 
+from databases import Case
 from servers import Cluster, Database, Server
-from support import Case
 
 PROGRESS = "FROM pg_subscription_progress"
 

@@ -10,10 +10,10 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import psycopg2
-from cluster import eventually
-from servers import POSTGRES_15, Cluster, Database, Phantom
+from databases import Case, shared
+from selection import LONG, long
+from servers import POSTGRES_15, Cluster, Database, Phantom, eventually
 from stream import UNCHANGED, Message, messages
-from support import IS_LONG, Case, long, shared
 from transactions import ORDERED, SCHEMA, SELECTIONS, UNORDERED, transaction
 
 SLOT = "captured"
@@ -78,7 +78,7 @@ class Capture(Case):
         self.assertEqual({it[0] for it in self.assert_same_stream(binary=True)}, set("BCIUDTM"))
 
     def test_generated_transactions(self) -> None:
-        self.compare_generated(10_000 if IS_LONG else 300)
+        self.compare_generated(10_000 if LONG else 300)
 
     @long
     def test_spread_cluster(self) -> None:

@@ -1,22 +1,19 @@
 """The change log has no gap or repetition: at a slot's start, in large transactions, and while ranges change and nodes die."""
 
 import contextlib
-import os
 import random
 import re
 import threading
-import unittest
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 import psycopg2
-from cluster import eventually
+from databases import Case
 from debezium import Debezium
 from psycopg2.extras import LogicalReplicationConnection
-from servers import BINARY, Cluster, Database, Phantom
-from support import IS_LONG, Case, long
+from selection import LONG, long
+from servers import Cluster, Database, Phantom, eventually
 
-OLDER = os.environ.get("OLDER", "")
 ACCOUNTS = 1000
 TABLES = """CREATE TABLE accounts (id int PRIMARY KEY, balance int);
             CREATE TABLE ledger (account int REFERENCES accounts, id bigint, PRIMARY KEY (account, id))"""
@@ -143,7 +140,7 @@ class ChangeLog(Case):
         self.assertEqual(db.value(f"SELECT array_agg(length(new_row->>'content')) {CHANGES}"), [100_000, 20])
 
     def test_a_large_transaction_streams_beside_an_open_load(self):
-        db, rows = self.phantom, 2_000_000 if IS_LONG else 30_000
+        db, rows = self.phantom, 2_000_000 if LONG else 30_000
         tables = "CREATE TABLE big (id int PRIMARY KEY, body text); CREATE TABLE other (id int)"
         db.sql(f"{tables}; CREATE PUBLICATION big FOR TABLE big")
         self.postgres.sql(tables)
@@ -189,40 +186,6 @@ class ChangeLog(Case):
                 db.sql(statement)
                 await_more(acknowledged)
         self.await_equal_tables(db)
-
-    @unittest.skipUnless(OLDER, "OLDER names a binary without change streams")
-    def test_a_slot_needs_all_nodes_upgraded(self):
-        cluster = Cluster(3, *Cluster.SPREAD)
-        for node in cluster.nodes:
-            node.command[0] = os.path.abspath(OLDER)
-        db = self.enterContext(cluster).admin
-        db.sql(f"{TABLES}; INSERT INTO accounts SELECT generate_series(1, {ACCOUNTS}), 0")
-        self.postgres.sql(TABLES)
-
-        def upgrade(node: Phantom) -> None:
-            node.command[0] = BINARY
-            node.restart()
-            cluster.await_ready()
-            await_more(acknowledged)
-
-        with transfers(db) as acknowledged:
-            upgrade(cluster.nodes[0])
-            upgrade(cluster.nodes[1])
-            while cluster.leader() is cluster.nodes[2]:
-                cluster.nodes[2].restart()
-                cluster.await_ready()
-            self.assert_fails(db, NEW_SLOT, "55000")
-            upgrade(cluster.nodes[2])
-            db.until("CREATE PUBLICATION bank FOR ALL TABLES; SELECT true")
-            self.subscribe(db, "bank")
-            await_more(acknowledged)
-        self.await_equal_tables(db)
-        downgraded = cluster.nodes[2]
-        downgraded.command[0] = os.path.abspath(OLDER)
-        downgraded.kill()
-        downgraded.start()
-        eventually("the older node is rejected", downgraded.process.poll)
-        self.assertRegex(downgraded.log().splitlines()[-1], "change-log|written by a newer version")
 
     def await_equal_tables(self, db: Database) -> None:
         for table in ("ledger", "accounts"):

@@ -1,8 +1,9 @@
 """Debezium takes a snapshot, follows, and resumes after either side was killed."""
 
+from databases import Case
 from debezium import Debezium
+from selection import long
 from servers import Phantom, Postgres, Server
-from support import Case, long
 
 
 @long

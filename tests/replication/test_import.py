@@ -6,9 +6,10 @@ import tarfile
 import tempfile
 from pathlib import Path
 
+from databases import shared
 from migration import MigrationCase
+from selection import short
 from servers import BINARY, Phantom, Postgres
-from support import shared
 
 SHOP = Path(__file__).with_name("shop.sql").read_text()
 SHOP_ROWS = [f"TABLE {name}" for name in ("customers", "orders", "audit", "events")]
@@ -29,6 +30,7 @@ class Import(MigrationCase):
         for text in texts:
             self.assertIn(text, printed)
 
+    @short
     def test_there_and_back(self) -> None:
         self.source.sql(SHOP)
         self.assert_says(self.migrate(), "copied 8 rows of 5 tables", "building index public.orders_by_state")

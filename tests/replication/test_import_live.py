@@ -8,8 +8,8 @@ import time
 from pathlib import Path
 
 from migration import MigrationCase
+from selection import long
 from servers import ENVIRONMENT, POSTGRES_15, POSTGRES_18, Cluster, Database, Phantom, Postgres, Server
-from support import long
 
 SCALE = int(os.environ.get("SCALE", "10"))
 ROUNDS = 3

@@ -5,9 +5,9 @@ import random
 import tempfile
 from pathlib import Path
 
-from cluster import eventually
-from servers import Cluster, Phantom
-from support import Case, long
+from databases import Case
+from selection import long
+from servers import Cluster, Phantom, eventually
 
 SHIM = Path(__file__).resolve().parents[1] / "disk/shim.c"
 NEW_SLOT = "SELECT pg_create_logical_replication_slot(%s, 'wal2json')"

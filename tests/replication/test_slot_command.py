@@ -3,8 +3,8 @@
 import json
 from typing import Any
 
+from databases import Case
 from servers import BINARY
-from support import Case
 
 
 class SlotCommand(Case):

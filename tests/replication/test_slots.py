@@ -6,10 +6,10 @@ import re
 from concurrent.futures import ThreadPoolExecutor
 
 import psycopg2
-from cluster import eventually
+from databases import Case, shared
 from psycopg2.extras import LogicalReplicationConnection
-from servers import BINARY, Cluster, Phantom
-from support import Case, long, shared
+from selection import long, short
+from servers import BINARY, Cluster, Phantom, eventually
 
 CREATE = "SELECT slot_name FROM pg_create_logical_replication_slot"
 OPTIONS = "'proto_version', '1', 'publication_names', 'p'"
@@ -114,6 +114,7 @@ class Slots(Case):
         database.sql(f"{CREATE}('s', 'wal2json')")
         return database
 
+    @short
     def test_the_functions_answer_as_postgresql_does(self):
         ours, theirs = self.session(self.phantom), self.session(self.postgres)
         for statement in FUNCTIONS.strip().splitlines():

@@ -2,9 +2,10 @@
 
 import contextlib
 
+from databases import shared
+from selection import long, short
 from servers import POSTGRES_18, Cluster, Phantom, Postgres
 from subscriber import PROGRESS, SubscriberCase
-from support import long, shared
 
 TOASTED = "(SELECT string_agg(md5(n::text), '') FROM generate_series(1, 300) n)"
 KEYED = "CREATE TABLE t (id int PRIMARY KEY, v text)"
@@ -34,6 +35,7 @@ class Changes(SubscriberCase):
     def test_types_in_binary(self):
         self.check_types("binary")
 
+    @short
     def test_rows_are_found_by_each_replica_identity(self):
         self.both("""CREATE TABLE toast (id int PRIMARY KEY, n int, v text);
             CREATE TABLE indexed (id int NOT NULL UNIQUE, v int);

@@ -5,7 +5,7 @@ import socketserver
 import threading
 from struct import pack
 
-from cluster import reserve_port
+from servers import reserve_port
 from subscriber import PROGRESS, SubscriberCase
 
 

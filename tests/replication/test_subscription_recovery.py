@@ -4,10 +4,9 @@ import contextlib
 import shutil
 import signal
 
-from cluster import TIMEOUT, make_certificate
-from servers import BINARY, POSTGRES_15, Cluster, Database, Phantom, Postgres
+from selection import LONG, long
+from servers import BINARY, LOOPBACK_SERVER, POSTGRES_15, TIMEOUT, Cluster, Database, Phantom, Postgres, make_certificate
 from subscriber import PROGRESS, SubscriberCase
-from support import IS_LONG, long
 
 DIGEST = "(SELECT count(*), sum(id), sum(length(v)) FROM t)"
 PASSWORD = "hunter2-of-the-publisher"
@@ -39,7 +38,7 @@ class Recovery(SubscriberCase):
         self.assert_follows("accounts", "history")
 
     def test_kills(self):
-        self.check_under_load(self.own_target().restart, 10 if IS_LONG else 2)
+        self.check_under_load(self.own_target().restart, 10 if LONG else 2)
 
     @long
     def test_failovers(self):
@@ -142,7 +141,7 @@ class Recovery(SubscriberCase):
     def test_tls_and_a_crash_of_the_publisher(self):
         server = Postgres("ssl=on")
         for name in ("server", "stranger"):
-            make_certificate(server.data, name, "-addext", "subjectAltName=IP:127.0.0.1", "-addext", "basicConstraints=CA:FALSE")
+            make_certificate(server.data / name, *LOOPBACK_SERVER)
         shutil.chown(server.data / "server.key", server.data.stat().st_uid)
         self.source = self.enterContext(server).admin
         self.both("CREATE TABLE t (id int)")

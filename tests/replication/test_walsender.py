@@ -4,9 +4,9 @@ import json
 import select
 
 import psycopg2
-from cluster import TIMEOUT
-from servers import POSTGRES_15, Cluster, Phantom
-from support import Case, long
+from databases import Case
+from selection import long, short
+from servers import POSTGRES_15, TIMEOUT, Cluster, Phantom
 from test_slots import outcome, walsender
 
 TABLE = "CREATE TABLE t (id int PRIMARY KEY)"
@@ -116,6 +116,7 @@ class Walsender(Case):
         self.postgres.until("SELECT srsubstate FROM pg_subscription_rel", "r")
         return change
 
+    @short
     def test_postgresql_subscribes_in_binary(self):
         change = self.follow(self.phantom, "binary, streaming")
         change()

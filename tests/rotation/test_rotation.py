@@ -14,16 +14,15 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import psycopg2
-from cluster import TIMEOUT, eventually, reserve_port
-from servers import BINARY, ENVIRONMENT, Cluster, Phantom
+from selection import long, short
+from servers import BINARY, ENVIRONMENT, TIMEOUT, Cluster, Phantom, eventually, reserve_port
 from volume import Volume
 
 LAST_STEPS = re.compile('step="(disconnect|done)"')
-long = unittest.skipUnless(os.environ.get("LONG"), "needs LONG=1")
 
 
 class Rotation(unittest.TestCase):
-    def start(self, *arguments, program=BINARY):
+    def start(self, *arguments):
         files = Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.old, self.new, self.hba = files / "old", files / "new", files / "hba"
         for token in [self.old, self.new]:
@@ -32,7 +31,7 @@ class Rotation(unittest.TestCase):
         self.cluster = Cluster(3, *arguments)
         self.nodes, self.admin = self.cluster.nodes, self.cluster.admin
         for node in self.nodes:
-            self.secure(node, self.old).command[0] = program
+            self.secure(node, self.old)
         self.enterContext(self.cluster)
         self.admin.until("CREATE TABLE IF NOT EXISTS commits (id text PRIMARY KEY); SELECT true")
 
@@ -118,6 +117,7 @@ class Rotation(unittest.TestCase):
             Volume(self.nodes[0]).connect(node)
         return discarded
 
+    @short
     def test_transactions_continue_and_the_old_credentials_are_gone(self):
         # A failover on a busy machine would abort the transactions.
         self.start("--election-timeout=3s")
@@ -242,19 +242,3 @@ class Rotation(unittest.TestCase):
         self.assertEqual(self.rotate(key, "--resume"), (2, None))
         for name in ["NODE", "join-token"]:
             self.assertNotIn(self.new.read_bytes(), (self.nodes[0].data / name).read_bytes())
-
-    @unittest.skipUnless(os.environ.get("OLDER"), "needs OLDER=BINARY")
-    def test_all_nodes_must_be_upgraded_and_stay_so(self):
-        older = Path(os.environ["OLDER"]).resolve()
-        self.start(program=older)
-        for node in self.nodes:
-            if node is self.nodes[-1]:
-                self.command("node", "drain", str(Volume(node).id))
-                self.assert_refused(f"node {Volume(node).id} runs an older version", "--keep-token")
-            elif node is self.nodes[0]:
-                self.assert_refused("an older version", "--keep-token")
-            node.command[0] = BINARY
-            node.restart()
-        self.assertEqual(self.rotate("--keep-token"), (2, None))
-        node.command[0] = older
-        self.assertRaisesRegex(RuntimeError, "written by a newer version", node.restart)

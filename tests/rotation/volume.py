@@ -5,7 +5,7 @@ import socket
 import ssl
 import struct
 
-from cluster import TIMEOUT
+from servers import TIMEOUT
 
 WELCOME = b"\n\0"
 

@@ -1,21 +1,18 @@
 """OpenLDAP's server and a mock OpenID Connect issuer, both on loopback."""
 
 import json
-import os
 import socket
 import ssl
 import subprocess
 import threading
 import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from pathlib import Path
 
 import jwt
-from cluster import eventually, reserve_port
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
-from servers import Server
+from servers import CACHE, Server, eventually, reserve_port
 
-SLAPD = Path(os.environ["SLAPD_ROOT"])
+SLAPD = CACHE / "slapd"
 BIND_PASSWORD = "marker, of the reader"
 # The relative name, the role's name and the password.
 PEOPLE = [
@@ -114,4 +111,5 @@ class Issuer(ThreadingHTTPServer):
         """A claim that is changed to None is left out."""
         claims = {"iss": self.url, "aud": "db", "sub": role, "exp": time.time() + 3600} | changes
         claims = {name: value for name, value in claims.items() if value is not None}
-        return jwt.encode(claims, key or self.keys.get(algorithm), algorithm, {"kid": algorithm} | (header or {}))
+        signing = None if algorithm == "none" else jwt.Key.load(key or self.keys[algorithm], algorithm)
+        return jwt.encode(claims, signing, algorithm, {"kid": algorithm} | (header or {}))

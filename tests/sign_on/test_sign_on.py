@@ -19,11 +19,11 @@ from urllib.error import HTTPError
 from urllib.request import Request
 
 import psycopg2
-from cluster import HTTP, TIMEOUT, eventually
 from cryptography.hazmat.primitives.asymmetric import ed25519
 from libpq_oauth import log_in
 from providers import BIND_PASSWORD, Directory, Issuer, make_certificate
-from servers import BINARY, POSTGRES_18, Cluster, Postgres
+from selection import short
+from servers import BINARY, HTTP, POSTGRES_18, TIMEOUT, Cluster, Postgres, eventually
 
 ADMIN = "host all postgres 127.0.0.1/32 trust\n"
 LOCAL = "local all all peer map=machine\nhostssl postgres all 127.0.0.1/32 cert map=machine\n"
@@ -144,6 +144,7 @@ class SignOn(unittest.TestCase):
             with self.subTest(database=database, role=role):
                 self.assertEqual(self.login(database, role, password), Wire(postgres.port, database, role).password(password))
 
+    @short
     def test_ldap_escapes_names_and_rejects_an_empty_password(self):
         for database in self.common:
             self.assertEqual(self.login(database, "a,b(*", "odd"), "ok")
@@ -238,6 +239,7 @@ class SignOn(unittest.TestCase):
         self.assertEqual(log_in(POSTGRES_18, options, self.issuer.token("ann")), ("openid db", ""))
         self.assertIn("OAuth bearer authentication failed", log_in(POSTGRES_18, options, self.issuer.token("bob"))[1])
 
+    @short
     def test_valid_tokens(self):
         for algorithm in self.issuer.keys:
             self.assertEqual(self.login("jwt", "ann", self.issuer.token("ann", algorithm)), "ok", algorithm)
@@ -246,6 +248,7 @@ class SignOn(unittest.TestCase):
         cursor.execute("SELECT pg_has_role('postgres', 'member')")
         self.assertEqual(cursor.fetchone(), (False,))
 
+    @short
     def test_invalid_tokens(self):
         modulus = base64.urlsafe_b64decode(self.issuer.public_key("RS256")["n"] + "==")
         wrong = [{"iss": self.issuer.url + "/"}, {"aud": "dba"}, {"aud": None}, {"sub": "ann"}, {"exp": None}]

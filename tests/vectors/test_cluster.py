@@ -2,10 +2,10 @@
 
 import unittest
 
-from cluster import eventually
 from history import History
-from servers import Cluster, Database, Phantom
-from vectors import LONG, assert_served, await_encoded, metric, recall
+from selection import long
+from servers import Cluster, Database, Phantom, eventually
+from vectors import assert_served, await_encoded, metric, recall
 
 HEALTHY = "SELECT bool_and(state = 'ok') FROM pg_ranges"
 
@@ -17,7 +17,7 @@ def resume(history: History, node: Phantom) -> None:
     history.reconnect()
 
 
-@unittest.skipUnless(LONG, "needs LONG=1")
+@long
 class Replicas(unittest.TestCase):
     def test_a_new_leader_has_the_segments(self) -> None:
         cluster = self.enterContext(Cluster(3, "--spread=off"))

@@ -4,9 +4,9 @@ import unittest
 from typing import Any
 
 import psycopg2.errors
-from cluster import eventually
-from servers import Phantom
-from vectors import LONG, Vectors, await_encoded, metric
+from selection import LONG
+from servers import Phantom, eventually
+from vectors import Vectors, await_encoded, metric
 
 ROWS, QUERIES = (20_000, 20) if LONG else (4000, 4)
 # Few queries estimate the recall less well.

@@ -6,10 +6,10 @@ from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 
 import psycopg2.errors
-from cluster import eventually
 from history import History
-from servers import Phantom
-from vectors import DEFAULT_EFFORT, LONG, Vectors, assert_equals_scan, assert_served, await_encoded, metric, nearest, recall
+from selection import LONG, long, short
+from servers import Phantom, eventually
+from vectors import DEFAULT_EFFORT, Vectors, assert_equals_scan, assert_served, await_encoded, metric, nearest, recall
 
 
 class Segments(unittest.TestCase):
@@ -61,6 +61,7 @@ class Segments(unittest.TestCase):
         for query in history.touched:
             assert_served(self.node, history.old_snapshots[0], query)
 
+    @short
     def test_restart_keeps_the_files_and_finds_the_changes(self) -> None:
         self.start()
         history = History(self.node.admin, 2000)
@@ -138,7 +139,7 @@ class Segments(unittest.TestCase):
         print(f"lowest recall in the newest cluster: {min(recalls):.3f}")
         self.assertGreaterEqual(min(recalls), 0.95, recalls)
 
-    @unittest.skipUnless(LONG, "needs LONG=1")
+    @long
     def test_segments_split_and_merge(self) -> None:
         """Long keys fill segments, deltas and the cache with few rows."""
         self.start("128MiB")
@@ -158,7 +159,7 @@ class Segments(unittest.TestCase):
         self.assert_served(history)
         self.assertLess(metric(self.node, "segments"), segments)
 
-    @unittest.skipUnless(LONG, "needs LONG=1")
+    @long
     def test_large_transactions(self) -> None:
         """Their rows reach the engine in files, after the commit."""
         self.start("256MiB")
@@ -178,7 +179,7 @@ class Segments(unittest.TestCase):
             history.reconnect()
             history.cursor.execute("DROP TABLE items")
 
-    @unittest.skipUnless(LONG, "needs LONG=1")
+    @long
     def test_vectors_out_of_line(self) -> None:
         self.start()
         vectors = Vectors(2100)
@@ -190,7 +191,7 @@ class Segments(unittest.TestCase):
         self.cursor.execute("UPDATE items SET v = %s WHERE id = 5", (query,))
         assert_served(self.node, self.cursor, query)
 
-    @unittest.skipUnless(LONG, "needs LONG=1")
+    @long
     def test_index_larger_than_memory(self) -> None:
         """The index pads each vector with zeros, so that a small table gives large files."""
         memory, vectors = 128 << 20, Vectors(32)

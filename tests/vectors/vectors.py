@@ -7,10 +7,8 @@ import re
 from collections.abc import Iterable
 from typing import Any
 
-from cluster import eventually
-from servers import Phantom
+from servers import Phantom, eventually
 
-LONG = bool(os.environ.get("LONG"))
 SEED = int(os.environ.get("SEED", "1"))
 DEFAULT_EFFORT = 40
 FULL_EFFORT = 1000

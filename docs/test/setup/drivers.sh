@@ -1,7 +1,6 @@
-# Runs the programs of docs/using/connect.md with the packages that tests/clients/run.sh installs.
-cache=${PHANTOMDB_CLIENTS_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb/clients}
-"$ROOT/tests/clients/run.sh" install-python install-node
-PATH=$cache/venv/bin:$PATH
+# Runs the programs of docs/using/connect.md with the tests' Python, and the packages that tests/clients/run.sh installs.
+cache=${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb/clients
+"$ROOT/tests/clients/run.sh" install-node
 make demo
 
 # Runs a program, which must commit exactly once and use all five calls of the page's failing triggers.

@@ -6,10 +6,8 @@ set -eu
 [ "$(id -u)" -eq 0 ] || { echo "test-kubernetes: needs root" >&2; exit 1; }
 umask 022
 here=$(cd "$(dirname "$0")/.." && pwd)
-. "$here/tools.sh"
-"$cache/venv/bin/pip" install -q --disable-pip-version-check -r "$here/e2e/requirements.txt"
-[ -x "$cache/kubernetes/bin/kube-apiserver" ] ||
-    fetch kubernetes kubernetes-server=1.34 kubernetes-client=1.34 etcd docker-compose
+cache=${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb/deploy
+PATH=$("$here/tools.sh" helm kubernetes)
 
 unshare --mount "$here/e2e/image.sh" "$1" "$2" "$cache/image"
 shift 2
@@ -17,5 +15,5 @@ work=$(mktemp -d)
 trap 'rm -rf --one-file-system "$work"' EXIT
 trap 'exit 1' HUP INT TERM
 # No process, mount or network device outlives these namespaces.
-PATH=$cache/kubernetes/bin:$PATH PYTHONPATH=$here no_proxy='*' NO_PROXY='*' unshare --net --pid --mount-proc --kill-child \
-    "$cache/venv/bin/python" -B -m e2e --images "$cache/image" --directory "$work" "$@"
+"$here/../../tests/with-python.sh" env PYTHONPATH="$here" no_proxy='*' NO_PROXY='*' unshare --net --pid --mount-proc --kill-child \
+    python -m e2e --images "$cache/image" --directory "$work" "$@"

@@ -3,21 +3,17 @@
 # `make apps` starts a server and calls this; arguments choose applications. See docs/using/applications.md.
 set -u
 here=$(cd "$(dirname "$0")" && pwd)
-cache=${PHANTOMDB_CLIENTS_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb/clients}/apps
+cache=${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb/clients/apps
 mkdir -p "$cache"
 all="django-pghistory django-tenants eventsourcing optuna postgresql-audit rails roundup trac emmett node-pg-migrate postgraphile"
 all="$all duckdb postgres-exporter postgres-fdw pytest-postgresql"
 [ $# -gt 0 ] && all="$*"
 : "${PGHOST:?}" "${PGPORT:?}" "${PGUSER:?}"
-export PYTHONDONTWRITEBYTECODE=1
 work=$(mktemp -d) || exit 1
 trap 'rm -rf "$work"' EXIT
 trap 'exit 130' INT TERM
 
 # An installation is repeated only when its list of packages has changed.
-python_ready() {
-    PIP_COMPILE=0 "$here/../../../scripts/venv.sh" "$cache/venv" "$here/python/requirements.txt" >/dev/null
-}
 node_ready() {
     cp -R "$here/node" "$cache/" || return 1
     cmp -s "$here/node/package.json" "$cache/node/installed" && return 0
@@ -30,13 +26,13 @@ isolated() (
     mkdir -p "$work/$1" && cd "$work/$1" && shift || exit 1
     PGOPTIONS="-c client_min_messages=error" psql -qX -v ON_ERROR_STOP=1 -c "DROP DATABASE IF EXISTS $database" \
         -c "CREATE DATABASE $database" &&
-        PGDATABASE=$database PATH="$cache/venv/bin:$PATH" "$@"
+        PGDATABASE=$database "$@"
 )
 
 one() {
     name=$(printf '%s' "$1" | tr - _)
     if [ -f "$here/python/${name}_app.py" ]; then
-        python_ready && isolated "$name" "$cache/venv/bin/python" "$here/python/${name}_app.py"
+        isolated "$name" "$here/../../with-python.sh" --group apps python "$here/python/${name}_app.py"
     elif [ -f "$here/node/$name.mjs" ]; then
         node_ready && isolated "$name" node "$cache/node/$name.mjs"
     elif [ -f "$here/$name/run.sh" ]; then

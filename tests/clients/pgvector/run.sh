@@ -3,11 +3,11 @@
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
 address=${PGHOST:?}:${PGPORT:?}
-python=$("$here/../../../scripts/venv.sh" "${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb/pgvector/venv" "$here/requirements.txt")
+python() { "$here/../../with-python.sh" --group pgvector python "$@"; }
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 cd "$work"
-"$python" -m pip download -q --disable-pip-version-check --no-deps --no-binary :all: --no-build-isolation "$(grep ^pgvector "$here/requirements.txt")"
+python -m pip download -q --disable-pip-version-check --no-deps --no-binary :all: --no-build-isolation "$(python -m pip freeze | grep ^pgvector==)"
 tar -xf pgvector-*.tar.gz --strip-components 1
 # The source archive lacks these two files.
 touch tests/__init__.py
@@ -18,4 +18,5 @@ for client in psycopg psycopg2 asyncpg django sqlalchemy; do
     set -- "$@" "tests/test_$client.py"
 done
 psql -X -q -c 'CREATE DATABASE pgvector_python_test' -c '\c pgvector_python_test' -c 'CREATE EXTENSION vector'
-USER=$PGUSER "$python" -m pytest -q "$@"
+export USER="$PGUSER"
+python -m pytest -q "$@"

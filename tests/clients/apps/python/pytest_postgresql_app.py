@@ -31,4 +31,5 @@ def test_starts_from_the_template(db: psycopg.Connection, repetition: int) -> No
 
 
 if __name__ == "__main__":
-    sys.exit(pytest.main(["-q", "-p", "no:cacheprovider", __file__]))
+    # The repository's settings for pytest are for the system tests.
+    sys.exit(pytest.main(["-q", "-c", os.devnull, "-p", "no:cacheprovider", __file__]))

@@ -1,18 +1,17 @@
 #!/bin/sh
-# Tests the client libraries. Each is installed outside the checkout, from the package that a user would get.
+# Builds and lints the client libraries. Each is installed outside the checkout, from the package that a user would get.
 #
-#   run.sh PHANTOMDB [OPTIONS]   the scenarios; see main.py
-#   run.sh lint                  linters and type checkers; with UPDATE_GOLDEN=1 it rewrites sdk/js/types
-#   run.sh package DIRECTORY     the wheel, the npm tarball, the Go module and the crate
+#   build.sh lint                    linters and type checkers; with UPDATE_GOLDEN=1 it rewrites sdk/js/types
+#   build.sh package DIRECTORY       the wheel, the npm tarball, the Go module and the crate
+#   build.sh agent LANGUAGE PROFILE  the program that agent.py drives; prints its command, a word on each line
 set -eu
-: "${1:?usage: run.sh PHANTOMDB [OPTIONS] | lint | package DIRECTORY}"
+: "${1:?usage: build.sh lint | package DIRECTORY | agent LANGUAGE PROFILE}"
 root=$(cd "$(dirname "$0")/../.." && pwd)
 sdk=$root/sdk
 tools=${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb
 cache=$tools/sdk
-export PATH="$tools/go/bin:$PATH" PYTHONDONTWRITEBYTECODE=1 PIP_DISABLE_PIP_VERSION_CHECK=1
+export PATH="$tools/go/bin:$PATH" PIP_DISABLE_PIP_VERSION_CHECK=1
 mkdir -p "$cache/js"
-python=$("$root/scripts/venv.sh" "$cache/venv" "$sdk/test/requirements.txt")
 
 # Runs the command $1 unless the files after it are as they were at its last success.
 if_changed() {
@@ -20,10 +19,10 @@ if_changed() {
     shift
     sum=$(find "$@" -type f -exec cksum {} + | sort | cksum)
     [ "$sum" != "$(cat "$cache/$step.sum" 2>/dev/null)" ] || return 0
-    $step
+    $step >&2
     echo "$sum" >"$cache/$step.sum"
 }
-pip() { "$python" -m pip -q "$@"; }
+pip() { "$root/tests/with-python.sh" pip -q "$@"; }
 wheel() { pip wheel --no-deps --wheel-dir "$1" "$sdk/python"; }
 tarball() { (cd "$root" && npm pack --silent --pack-destination "$1"); }
 go_module() (
@@ -49,8 +48,8 @@ cargo_in() (
 install_python() {
     rm -rf "$cache/wheel"
     wheel "$cache/wheel"
-    pip install "$cache"/wheel/*.whl
     pip install --no-deps --force-reinstall "$cache"/wheel/*.whl
+    pip check
 }
 install_js() (
     cd "$cache/js"
@@ -71,14 +70,32 @@ install_rust() {
     crate "$cache/crate"
     # A crate's files have a fixed time, which would hide a change from cargo.
     tar -xzmf "$cache"/crate/*.crate -C "$cache/crate/source" --strip-components 1
+    cp "$root/clippy.toml" "$cache/crate/source"
 }
-install() {
+
+build_python() {
     # A new environment lacks the wheel.
-    "$python" -c 'import phantomdb' 2>/dev/null || rm -f "$cache/install_python.sum"
+    "$root/tests/with-python.sh" python -c 'import phantomdb' 2>/dev/null || rm -f "$cache/install_python.sum"
     if_changed install_python "$sdk/python"
+    printf '%s\n' python "$sdk/test/agents/python_agent.py"
+}
+build_js() {
     if_changed install_js "$sdk/js" "$root/package.json" "$sdk/test/package.json"
     cp "$sdk"/test/agents/*.mjs "$cache/js"
+    printf '%s\n' node "$cache/js/agent.mjs"
 }
+build_go() {
+    if_changed install_go "$sdk/go"
+    go -C "$cache/go-module/phantomdb-go" build -buildvcs=false -o "$cache/go-agent" ./internal/agent
+    echo "$cache/go-agent"
+}
+# Clippy lints the crate while it compiles it. A separate `cargo clippy` would check all dependencies again.
+build_rust() (
+    if_changed install_rust "$sdk/rust" "$root/clippy.toml"
+    export RUSTC_WORKSPACE_WRAPPER=clippy-driver CARGO_BUILD_WARNINGS=deny
+    cargo_in "$cache/crate/source" build --example agent --profile "$1"
+    echo "$cache/rust/$(echo "$1" | sed s/dev/debug/)/examples/agent"
+)
 
 lint_js() (
     cd "$cache/js"
@@ -100,28 +117,19 @@ lint_go() (
 
 case $1 in
     lint)
-        install
-        "$cache/venv/bin/mypy" --strict --cache-dir "$cache/mypy" "$sdk/python/src" "$sdk"/test/*.py
+        build_js >/dev/null
         lint_js
         lint_go
         cargo fmt --manifest-path "$sdk/rust/Cargo.toml" -- --check
-        cargo_in "$sdk/rust" clippy --all-targets -- -D warnings
+        build_rust dev >/dev/null
         ;;
     package)
-        mkdir -p "${2:?usage: run.sh package DIRECTORY}"
+        mkdir -p "${2:?usage: build.sh package DIRECTORY}"
         wheel "$2"
         tarball "$(realpath "$2")"
         go_module "$2"
         crate "$2"
         ;;
-    *)
-        install
-        if_changed install_go "$sdk/go"
-        if_changed install_rust "$sdk/rust"
-        (cd "$cache/go-module/phantomdb-go" && go build -buildvcs=false -o "$cache/go-agent" ./internal/agent)
-        # Unoptimized code would say nothing about the overhead.
-        case " $* " in *" --overhead "*) profile=release ;; *) profile=dev ;; esac
-        cargo_in "$cache/crate/source" build --example agent --profile $profile
-        exec "$python" "$sdk/test/main.py" "$cache" "$@"
-        ;;
+    agent) "build_$2" "$3" ;;
+    *) echo "build.sh: unknown command $1" >&2; exit 1 ;;
 esac

@@ -2,18 +2,13 @@
 
 import atexit
 import functools
-import os
 import subprocess
 import unittest
 import uuid
 from pathlib import Path
 
 import psycopg2
-from cluster import TIMEOUT
-from servers import ENVIRONMENT, Cluster, Database, Phantom, Postgres, Server
-
-IS_LONG = bool(os.environ.get("LONG"))
-long = unittest.skipUnless(IS_LONG, "runs in make replication")
+from servers import ENVIRONMENT, TIMEOUT, Cluster, Database, Phantom, Postgres, Server
 
 
 @functools.cache

@@ -1,4 +1,4 @@
-"""Tests the Helm chart, the compose files and the alerts without Kubernetes or Docker: main.py PATH-OF-PHANTOMDB [TEST ...]
+"""Tests the Helm chart, the compose files and the alerts without Kubernetes or Docker.
 
 chart.py and compose.py read containers from the deployments, local.py runs them as processes, cluster.py uses them.
 monitoring.py asks promtool. The image, the Jobs and the init containers are tested in e2e/.
@@ -6,19 +6,20 @@ monitoring.py asks promtool. The image, the Jobs and the init containers are tes
 
 import secrets
 import shutil
-import sys
 import tempfile
-import time
-import traceback
 from functools import partial
 from pathlib import Path
 
 import chart
 import compose
 import monitoring
-from cluster import Cluster, metrics
+import pytest
 from federation import workload_identity
-from local import TIMEOUT, check, deployed, failure, run
+from local import ENVIRONMENT, ROOT, TIMEOUT, check, deployed, failure, run
+from selection import short
+from servers import BINARY
+
+from cluster import Cluster, metrics
 
 ENCRYPTED = {"PGSSLMODE": "require"}
 PASSWORD = secrets.token_hex(16)
@@ -74,7 +75,13 @@ REJECTED: list[chart.Object] = [
 ]
 
 
-def chart_values(_binary: str) -> None:
+@pytest.fixture(scope="module", autouse=True)
+def tools() -> None:
+    ENVIRONMENT["PATH"] = run([str(ROOT / "k8s/test/tools.sh"), "helm", "promtool"], timeout=3600)
+
+
+@short
+def test_chart_values() -> None:
     optional = ("password", "rollout", "joinPods", "scaling", "decommissionTimeoutSeconds", "localityFromNode")
     newer = ("confirmScaleDownTo", "extraVolumes", "extraVolumeMounts", "restore", "serviceAccount", "userId", "podLabels")
     for values in ({}, CUSTOM, dict.fromkeys((*optional, *newer, "encryption"))):
@@ -86,9 +93,9 @@ def chart_values(_binary: str) -> None:
     check(three == five, "more replicas would restart the pods that run")
 
 
-def chart_defaults(binary: str) -> None:
+def test_chart_defaults() -> None:
     objects = chart.render(OFFLINE)
-    with deployed(binary, chart.containers(objects, {})) as nodes:
+    with deployed(BINARY, chart.containers(objects, {})) as nodes:
         check(len(nodes) == 3, f"{len(nodes)} pods")
         cluster = Cluster(nodes, ENCRYPTED, chart.password(objects))
         cluster.rejects_wrong_password()
@@ -103,7 +110,8 @@ def chart_defaults(binary: str) -> None:
         cluster.write_and_read()
 
 
-def chart_hooks(_binary: str) -> None:
+@short
+def test_chart_hooks() -> None:
     objects = chart.render({"restore": {"from": "s3://backups", "backup": "20261223-101507-2ead749b"}})
     scale, rollout = (chart.job(objects, name) for name in ("scale", "rollout"))
     for owner in (scale, rollout, chart.one(objects, "StatefulSet")):
@@ -114,7 +122,7 @@ def chart_hooks(_binary: str) -> None:
     check(rollout["metadata"]["annotations"]["argocd.argoproj.io/hook"] == "Sync", "Argo CD would not replace a crashing pod")
 
 
-def chart_resources(binary: str) -> None:
+def test_chart_resources() -> None:
     """What start.sh derives from the pod's requests and limits."""
     for resources, memory, cpus in (
         ({}, "2048MiB", "1"),
@@ -124,7 +132,7 @@ def chart_resources(binary: str) -> None:
         (None, None, None),
     ):
         objects = chart.render(OFFLINE | {"replicas": 1, "resources": resources})
-        with deployed(binary, chart.containers(objects, {})) as (node,):
+        with deployed(BINARY, chart.containers(objects, {})) as (node,):
             spill = Path(node.translate("/data/spill/.left-behind"))
             spill.mkdir(parents=True)
             node.start()
@@ -137,7 +145,8 @@ def chart_resources(binary: str) -> None:
             check(env["TMPDIR"] == str(spill.parent) and not spill.exists(), "spills are not on the volume, or outlast a crash")
 
 
-def chart_privileges(_binary: str) -> None:
+@short
+def test_chart_privileges() -> None:
     objects = chart.render({})
     spec = chart.one(objects, "StatefulSet")["spec"]["template"]["spec"]
     check(chart.rules(objects, spec) == [{"apiGroups": [""], "resources": ["nodes"], "verbs": ["get"]}], "a pod may do more")
@@ -148,10 +157,10 @@ def chart_privileges(_binary: str) -> None:
         check("ClusterRole" not in text and "initContainers" not in text, f"with {values} the pods read labels")
 
 
-def chart_lost_majority(binary: str) -> None:
+def test_chart_lost_majority() -> None:
     """The README's steps, with a survivor that is not among the first three pods."""
     objects = chart.render(OFFLINE | {"replicas": 4, "joinPods": 4})
-    with deployed(binary, chart.containers(objects, {})) as nodes:
+    with deployed(BINARY, chart.containers(objects, {})) as nodes:
         cluster = Cluster(nodes, ENCRYPTED, chart.password(objects))
         cluster.write_and_read()
         *lost, survivor = nodes
@@ -165,7 +174,7 @@ def chart_lost_majority(binary: str) -> None:
         cluster.write_and_read()
 
 
-def chart_custom(binary: str) -> None:
+def test_chart_custom() -> None:
     """With the user's certificate, token, password, keys and zones; a fourth pod comes and goes."""
     objects = chart.render(CUSTOM)
     check(all(each["kind"] != "Secret" for each in objects), "the chart makes a Secret beside the user's")
@@ -175,7 +184,7 @@ def chart_custom(binary: str) -> None:
         login = {"password": PASSWORD.encode() + b"\n"}
         existing = {"own": own, "login": login, "certificate": certificate(Path(directory), service)}
         verified = {"PGHOST": service, "PGSSLMODE": "verify-full", "PGSSLROOTCERT": f"{directory}/tls.crt"}
-        with deployed(binary, chart.containers(objects, existing)) as nodes:
+        with deployed(BINARY, chart.containers(objects, existing)) as nodes:
             cluster = Cluster(nodes[:3], verified, PASSWORD)
             check(cluster.psql(nodes[1], "SHOW max_connections") == "77", "extraEnv does not reach the server")
             encrypted = cluster.psql(nodes[1], "SELECT bool_and(master_key IS NOT NULL) FROM pg_encryption_keys")
@@ -194,9 +203,10 @@ def certificate(directory: Path, host: str) -> dict[str, bytes]:
     return {name: (directory / name).read_bytes() for name in ("tls.crt", "tls.key")}
 
 
-def chart_one_node(binary: str) -> None:
+@short
+def test_chart_one_node() -> None:
     objects = chart.render(OFFLINE | {"replicas": 1})
-    with deployed(binary, chart.containers(objects, {})) as nodes:
+    with deployed(BINARY, chart.containers(objects, {})) as nodes:
         cluster = Cluster(nodes, ENCRYPTED, chart.password(objects))
         cluster.write_and_read()
         (node,) = nodes
@@ -209,7 +219,8 @@ def chart_one_node(binary: str) -> None:
         check(node.process.wait(TIMEOUT) == 1 and "refusing" in node.log.read_text(), "a lost volume gives an empty database")
 
 
-def image_defaults(_binary: str) -> None:
+@short
+def test_image_defaults() -> None:
     """What the entry point passes to a program that stands in for the server."""
     with tempfile.TemporaryDirectory() as directory:
         server = Path(directory, "phantomdb")
@@ -232,20 +243,20 @@ def image_defaults(_binary: str) -> None:
             check(found == expected, f"{args} in {workdir} gets the defaults {found!r}")
 
 
-def compose_one_node(binary: str) -> None:
-    with deployed(binary, compose.containers("compose.yaml", {"PHANTOMDB_PASSWORD": PASSWORD})) as nodes:
+def test_compose_one_node() -> None:
+    with deployed(BINARY, compose.containers("compose.yaml", {"PHANTOMDB_PASSWORD": PASSWORD})) as nodes:
         cluster = Cluster(nodes, ENCRYPTED, PASSWORD)
         cluster.rejects_wrong_password()
         cluster.write_and_read()
         cluster.restart(nodes[0])
 
 
-def compose_cluster(binary: str) -> None:
+def test_compose_cluster() -> None:
     shell = {"PHANTOMDB_JOIN_TOKEN": secrets.token_hex(16), "PHANTOMDB_PASSWORD": PASSWORD}
     containers = compose.containers("cluster.yaml", shell)
     targets = {f"{container.host}:{container.metrics.port}" for container in containers}
     check(compose.scraped() == targets, f"Prometheus scrapes {compose.scraped()}, the nodes are {targets}")
-    with deployed(binary, containers) as nodes:
+    with deployed(BINARY, containers) as nodes:
         cluster = Cluster(nodes, ENCRYPTED, PASSWORD)
         cluster.rejects_wrong_password()
         cluster.write_and_read()
@@ -254,42 +265,12 @@ def compose_cluster(binary: str) -> None:
             monitoring.check_page(metrics(node))
 
 
-def monitoring_files(_binary: str) -> None:
+@short
+def test_monitoring_files() -> None:
     monitoring.check_rules()
     monitoring.check_pod_monitor()
     monitoring.check_dashboard()
 
 
-TESTS = [
-    chart_values,
-    chart_defaults,
-    chart_hooks,
-    chart_resources,
-    chart_privileges,
-    chart_lost_majority,
-    chart_custom,
-    chart_one_node,
-    image_defaults,
-    compose_one_node,
-    compose_cluster,
-    monitoring_files,
-    workload_identity,
-]
-
-
-def main(binary: str, *chosen: str) -> int:
-    tests = {test.__name__: test for test in TESTS}
-    failed = 0
-    for name in chosen or tests:
-        start = time.monotonic()
-        try:
-            tests[name](str(Path(binary).resolve()))
-            print(f"ok    {name:18} {time.monotonic() - start:.1f} s", flush=True)
-        except Exception:
-            failed += 1
-            print(f"FAIL  {name}\n{traceback.format_exc()}", flush=True)
-    return 1 if failed else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main(*sys.argv[1:]))
+def test_workload_identity() -> None:
+    workload_identity(BINARY)
