@@ -12,7 +12,7 @@ RUN --mount=type=bind,target=/context \
 
 FROM debian:bookworm-slim
 # The C++ runtime is RocksDB's; curl is for the health check, the certificates for object stores.
-RUN apt-get update && apt-get install -y --no-install-recommends libstdc++6 curl ca-certificates \
+RUN apt-get update && apt-get install -y --no-install-recommends curl ca-certificates \
     && rm -rf /var/lib/apt/lists/* \
     && useradd --system --uid 10001 --home-dir /data phantomdb && install -d -o phantomdb -m 0700 /data
 COPY --from=build /out /usr/local

@@ -9,5 +9,5 @@ cd "$1/source"
 
 # Only nodes of the same build share a query. The context has no .git, so a digest of the sources stands in for the commit.
 digest() { find . -type f -print0 | LC_ALL=C sort -z | xargs -0 sha256sum | sha256sum | cut -c 1-7; }
-PHANTOMDB_BUILD_COMMIT=${PHANTOMDB_BUILD_COMMIT:-$(digest)} CARGO_TARGET_DIR=$1/target make pgo
+PHANTOMDB_BUILD_COMMIT=${PHANTOMDB_BUILD_COMMIT:-$(digest)} CARGO_TARGET_DIR=$1/target XDG_CACHE_HOME=$1 make pgo
 docker/install.sh "$1/target/pgo/release/phantomdb" "$2"

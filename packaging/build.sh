@@ -49,13 +49,7 @@ install -m 0755 -t root/DEBIAN "$here/debian/postinst" "$here/debian/prerm" "$he
 (cd root && find lib usr -type f -exec md5sum {} + | sort -k 2 >DEBIAN/md5sums)
 # dpkg-shlibdeps wants to be in a source package.
 install -D /dev/null debian/control
-if ! libraries=$(dpkg-shlibdeps -O root/usr/bin/phantomdb 2>/dev/null); then
-    # No package describes the runtime of a GCC that was installed by other means. Depend on the packages of its release.
-    gcc=$("${CXX:-g++}" -dumpversion | cut -d. -f1)
-    printf '%s\n' "libstdc++ 6 libstdc++6 (>= $gcc)" "libgcc_s 1 libgcc-s1 (>= $gcc)" >debian/shlibs.local
-    echo "build.sh: dpkg does not know every library of the binary; the package will need libstdc++6 $gcc or later" >&2
-    libraries=$(dpkg-shlibdeps -O root/usr/bin/phantomdb)
-fi
+libraries=$(dpkg-shlibdeps -O root/usr/bin/phantomdb)
 # dpkg-shlibdeps looks at symbols only. Packed relocations (server/build.rs) need a loader that knows them.
 if readelf --dynamic root/usr/bin/phantomdb | grep -q '(RELR)'; then
     libraries="$libraries, libc6 (>= 2.36)"

@@ -19,7 +19,20 @@ flock 9
 work=$directory/work
 rm -rf "$work"
 mkdir "$work"
-finish() { mv "$work/librocksdb.a" "$directory" && rm -rf "$work"; }
+# Cargo watches the library, and would build again if it were newer than the start of the build that made it.
+finish() { touch -d @0 "$work/librocksdb.a" && mv "$work/librocksdb.a" "$directory" && rm -rf "$work"; }
+
+if [ $kind = conda ]; then
+    cd "$work"
+    micromamba create -q -y -p "$work/conda" --override-channels -c conda-forge --no-deps "rocksdb=$version=*_default" >&2
+    cp conda/lib/librocksdb.a .
+    # That library can also compress with Snappy and zlib. A release could not read such files, so any such call stops the process.
+    nm -u librocksdb.a | grep -Eo '\b(_Z[A-Z]+6snappy|inflate|deflate)\w*' | sort -u |
+        sed 's/.*/__attribute__((weak)) void &(void) { __builtin_trap(); }/' | "${CC:-cc}" -x c -c -o unused.o -
+    ar rs librocksdb.a unused.o
+    finish
+    exit
+fi
 
 cargo fetch --locked --quiet
 # The directory of a crate's sources, of the version that Cargo.lock names.
@@ -31,22 +44,6 @@ crate() {
 lz4=$(crate lz4-sys)/liblz4/lib
 zstd=$(crate zstd-sys)/zstd/lib
 cd "$(crate librocksdb-sys)"
-
-if [ $kind = conda ]; then
-    micromamba create -q -y -p "$work/conda" --override-channels -c conda-forge --no-deps "rocksdb=$version=*_default" zlib >&2
-    # That library also calls zlib and Snappy, which we never select. conda-forge has no static Snappy.
-    for part in snappy snappy-sinksource; do "${CXX:-c++}" -fPIE -w -DNDEBUG -I. -c "snappy/$part.cc" -o "$work/$part.o"; done
-    cd "$work"
-    ar -M <<SCRIPT
-create librocksdb.a
-addlib conda/lib/librocksdb.a
-addlib conda/lib/libz.a
-addmod snappy.o snappy-sinksource.o
-save
-SCRIPT
-    finish
-    exit
-fi
 
 # What the crate's build.rs gives on Linux, with RocksDB's own -O2. As part of a program, its functions can be inlined; -fPIC
 # forbids that. We read none of its per-thread counters. The block cache is charged what the allocator really hands out.

@@ -1,7 +1,8 @@
 #!/bin/sh
 # Installs what the build and the tests need and this machine lacks. Changes nothing on a machine that has it all.
-# Each argument adds the tools of one job: rsync, clippy, nextest, lint, postgres, clients, sdk, console, deploy, kubernetes, package, test-package, backups, guard, sysbench, pgbouncer, mongodb, slapd, pgo, replication.
+# Each argument adds the tools of one job, such as `cargo` for the build and the Rust tests, or `console`.
 set -eu
+cd "$(dirname "$0")/.."
 
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb
 jobs=" $* "
@@ -30,12 +31,9 @@ esac
 have_libclang || missing="$missing libclang-dev"           # RocksDB's bindings are generated from its header
 command -v c++ >/dev/null 2>&1 || missing="$missing g++"    # RocksDB itself
 command -v psql >/dev/null 2>&1 || missing="$missing postgresql-client"
-if wants lint || wants clients || wants deploy || wants backups; then
+if wants tests || wants clients || wants deploy || wants backups; then
     python3 -c 'import sys; sys.exit(sys.version_info < (3, 15))' || { echo "setup: Python 3.15 or newer is needed" >&2; exit 1; }
     python3 -c 'import ensurepip' 2>/dev/null || missing="$missing python3-venv"
-fi
-if wants rsync; then
-    command -v rsync >/dev/null 2>&1 || missing="$missing rsync"
 fi
 if wants sysbench; then
     command -v sysbench >/dev/null 2>&1 || missing="$missing sysbench"
@@ -111,39 +109,52 @@ if wants backups; then
         fi
     fi
 fi
-if wants clippy && ! clippy-driver --version >/dev/null 2>&1; then
+if wants tests && ! clippy-driver --version >/dev/null 2>&1; then
     rustup component add clippy rustfmt
-fi
-
-if wants nextest && [ ! -x "$cache/nextest/bin/cargo-nextest" ]; then
-    # Pinned: it must support Cargo's separate build directory.
-    version=0.9.132
-    if command -v micromamba >/dev/null 2>&1; then
-        micromamba create -q -y -p "$cache/nextest" --override-channels -c conda-forge "cargo-nextest=$version"
-    else
-        echo "setup: compiling cargo-nextest, once; with micromamba installed it would be downloaded instead"
-        cargo install --quiet --locked --root "$cache/nextest" --target-dir "$cache/nextest/build" "cargo-nextest@$version"
-        rm -rf "$cache/nextest/build"
-    fi
 fi
 
 as_root=""
 [ "$(id -u)" -eq 0 ] || as_root="sudo"
+# Another program may be using apt, as the automatic updates do on a new machine. `apt-get update` cannot wait for its lock.
+apt_update() {
+    for _ in $(seq 120); do
+        output=$(LC_ALL=C $as_root apt-get update -qq 2>&1) && return
+        case $output in *"Could not get lock"*) echo "setup: waiting for another use of apt" && sleep 5 ;; *) break ;; esac
+    done
+    echo "$output" >&2
+    return 1
+}
 # Only unpacked: installing the package would start a service. slapd needs the libldap of its own version, which the system may lack.
 if wants slapd && ! ls "$cache"/slapd/usr/lib/*/libldap* >/dev/null 2>&1; then
-    $as_root apt-get update -qq
+    apt_update
     libldap=$(apt-cache depends slapd | grep -o -m 1 'libldap[^ ]*')
     rm -rf "$cache/slapd"
     mkdir -p "$cache/slapd"
     (cd "$cache/slapd" && apt-get download -qq libltdl7 libwrap0 slapd "$libldap" && for deb in *.deb; do dpkg-deb -x "$deb" .; done)
 fi
 
-[ -z "$missing" ] && exit 0
-if ! command -v apt-get >/dev/null 2>&1; then
-    echo "setup: please install:$missing (no apt-get here)" >&2
-    exit 1
+if [ -n "$missing" ]; then
+    command -v apt-get >/dev/null 2>&1 || { echo "setup: please install:$missing (no apt-get here)" >&2; exit 1; }
+    echo "setup: installing$missing"
+    apt_update
+    # shellcheck disable=SC2086  # a list of words on purpose
+    $as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq -o DPkg::Lock::Timeout=600 --no-install-recommends $missing >/dev/null
 fi
-echo "setup: installing$missing"
-$as_root apt-get update -qq
-# shellcheck disable=SC2086  # a list of words on purpose
-DEBIAN_FRONTEND=noninteractive $as_root apt-get install -y -qq --no-install-recommends $missing >/dev/null
+
+if wants cargo && [ "$(uname -s)" = Linux ]; then
+    # ROCKSDB_LIB_DIR keeps the crate librocksdb-sys from compiling RocksDB. storage/build.rs links our library instead.
+    printf '[env]\nPHANTOMDB_ROCKSDB = "%s"\nROCKSDB_LIB_DIR = "%s"\n' "$cache/rocksdb" "$cache/rocksdb" >.cargo/local.toml
+    PHANTOMDB_ROCKSDB=$cache/rocksdb scripts/rocksdb.sh debug >/dev/null
+fi
+if { wants cargo || wants tests; } && ! cargo nextest --version >/dev/null 2>&1; then
+    if command -v micromamba >/dev/null 2>&1; then
+        micromamba create -q -y -p "$cache/nextest" --override-channels -c conda-forge cargo-nextest
+        install -D "$cache/nextest/bin/cargo-nextest" "${CARGO_HOME:-$HOME/.cargo}/bin/cargo-nextest"
+        rm -rf "$cache/nextest"
+    elif wants tests; then
+        cargo install --quiet --locked cargo-nextest
+    else
+        # Compiling it takes minutes, which a demo or a package does not need.
+        echo "setup: to run the Rust tests, first run: cargo install --locked cargo-nextest"
+    fi
+fi

@@ -35,7 +35,9 @@ fn link_rocksdb() {
     let script = script.expect("the script is part of the checkout");
     assert!(script.status.success(), "{ROCKSDB_SCRIPT} failed");
     let directory = String::from_utf8(script.stdout).expect("cargo needs paths in UTF-8");
+    let directory = directory.trim_end();
     println!("cargo::rerun-if-changed={ROCKSDB_SCRIPT}");
-    println!("cargo::rustc-link-search=native={}", directory.trim_end());
+    println!("cargo::rerun-if-changed={directory}/librocksdb.a");
+    println!("cargo::rustc-link-search=native={directory}");
     println!("cargo::rustc-link-lib=static:-bundle=rocksdb");
 }

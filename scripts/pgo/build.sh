@@ -1,10 +1,11 @@
 #!/bin/sh
-# Builds the server with profile-guided optimization, into $CARGO_TARGET_DIR/pgo/release. Only our own crates are compiled twice.
-# The arguments name the stages to run: instrument, train, optimize.
+# build.sh TARGET STAGE…: builds the server with profile-guided optimization, into TARGET/pgo/release. Only our own crates are
+# compiled twice. The stages are instrument, train and optimize.
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
-export CARGO_BUILD_BUILD_DIR="${CARGO_TARGET_DIR:?the Makefile sets it}"
-work=$CARGO_TARGET_DIR/pgo
+export CARGO_BUILD_BUILD_DIR="$1"
+work=$1/pgo
+shift
 
 # build DIRECTORY FLAGS. Cargo keeps the results of each wrapper apart.
 build() {

@@ -11,5 +11,8 @@ for argument; do
     esac
     set -- "$@" "$argument"
 done
+# Under full RELRO, rustc routes each call between crates through the global offset table, which costs a short statement many
+# cache misses and mispredictions. `-z now` restores full RELRO in the linked program.
+[ "$(uname -s)" != Linux ] || flags="$flags -Crelro-level=partial -Clink-arg=-Wl,-z,now"
 # shellcheck disable=SC2086  # a list of words on purpose
-exec "$(dirname "$0")/../direct-calls.sh" "$@" $flags
+exec "$@" $flags

@@ -73,7 +73,7 @@ mod transaction;
 mod unlogged;
 mod view;
 
-pub use buffer::run::{Run, RunWrite};
+pub use txn_buffer::run::{Run, RunWrite};
 pub use bulk::Load;
 pub use change_log::{ChangeEvent, ChangeReader, LoggedCommit, Lsn};
 pub use cluster::keys::{ARCHIVE_SID, change_log as change_log_spans, data_outside_tables};
@@ -86,7 +86,7 @@ pub use error::{DeadlockEdge, Error, MoveRefusal, Result};
 pub use export::{Export, lasting};
 pub use feed::{Feed, Window};
 pub use ingest::Ingest;
-pub use key::{Key, KvBlock};
+pub use txn_keys::{Key, KvBlock};
 pub use large::in_place::NewStorage;
 pub use lock::object::LockObject;
 pub use lock::observed::{LockWait, LockWaits};

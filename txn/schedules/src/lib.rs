@@ -21,7 +21,7 @@ mod inflight;
 
 use highwater::HighWater;
 use inflight::{CommitSlot, InFlight};
-use key::Key;
+use txn_keys::Key;
 use std::convert::Infallible;
 use std::sync::Arc;
 use storage::Ts;
@@ -67,7 +67,7 @@ impl Range {
                 yield_now();
             }
         }
-        let (hash, index) = (key::hash(&self.key), key::hash(key::index_prefix(&self.key)));
+        let (hash, index) = (txn_keys::hash(&self.key), txn_keys::hash(txn_keys::index_prefix(&self.key)));
         let served = || match self.variant {
             Variant::IgnoresReads => Ts::ZERO,
             _ => self.highwater.of(hash, index),
@@ -79,7 +79,7 @@ impl Range {
 
     /// A read at a timestamp, and the newest version that it sees.
     fn read(&self) -> (Ts, Ts) {
-        let (at, hash) = (Ts(self.now().0 + AHEAD), key::hash(&self.key));
+        let (at, hash) = (Ts(self.now().0 + AHEAD), txn_keys::hash(&self.key));
         let looks_first = self.variant == Variant::LooksFirst;
         if !looks_first {
             self.highwater.raise_key(hash, at);
