@@ -13,50 +13,42 @@ use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use futures::StreamExt;
 use rustc_hash::FxHashMap;
-use sql_plan::expr::Compiled;
+use sql_plan::expr::{Compiled, Step};
 use sql_runtime::resources::error::from_df;
 use sql_types::types::Datum;
 use sql_types::{Oid, Result, SqlError};
 use std::sync::Arc;
 
-/// Steps over slots, which are null when a row begins.
-#[derive(Debug, Default)]
+/// Steps over slots, which are null when a row begins. Each step has the slot of its own number, and the columns that the operator
+/// reads follow these.
+#[derive(Debug)]
 pub(super) struct RowProgram {
-    pub(super) slots: usize,
-    /// The slot of each column that the operator reads, and of each that it adds.
-    pub(super) inputs: Vec<usize>,
+    pub(super) steps: Vec<Step<StepWork>>,
+    /// The step of the last predicate. It is true only if the row has passed all of them.
+    pub(super) filter: Option<usize>,
+    /// The step of each column that the operator adds.
     pub(super) outputs: Vec<usize>,
-    pub(super) steps: Vec<Step>,
     pub(super) subplans: Vec<Arc<SubPlan>>,
     /// The statement has side effects: a row is evaluated only when it is requested.
     pub(super) is_lazy: bool,
 }
 
 #[derive(Debug)]
-pub(super) enum Step {
-    Compute {
-        expr: Compiled,
-        into: usize,
+pub(super) enum StepWork {
+    Value(Compiled),
+    /// A call that leaves a wait or a write to its statement.
+    Deferring(Compiled),
+    /// A call of `nextval` for the sequence in a slot.
+    NextValue {
+        sequence: usize,
+        call: Compiled,
     },
-    /// Drops the row unless the slot is true.
-    Require(usize),
-    /// Goes on at step `to` if the slot passes the test.
-    Jump {
-        slot: usize,
-        test: fn(&Datum) -> bool,
-        to: usize,
-    },
-    /// `outer`: the values that the subquery reads; `left`: those that its rows are compared with.
+    /// `outer` has the slots that the subquery reads, and `left` those that its rows are compared with.
     Subquery {
         plan: usize,
         outer: Vec<usize>,
         left: Vec<usize>,
-        into: usize,
     },
-    /// Fetches a value of the sequence in the slot, for the `nextval` that follows.
-    FetchSequence(usize),
-    /// Finishes what the last call has left to its statement.
-    Settle,
 }
 
 /// A program at work on one partition.
@@ -90,7 +82,7 @@ impl ProgramRun {
         context: &Arc<TaskContext>,
     ) -> ProgramRun {
         let row = RowState {
-            slots: vec![Datum::Null; program.slots],
+            slots: vec![],
             runners: recipe.runners(context),
             results: vec![None; program.subplans.len()],
             sequence_calls: FxHashMap::default(),
@@ -128,12 +120,13 @@ impl ProgramRun {
         let (demand, params) = (recipe.demand(), recipe.env.params());
         while *at < batch.num_rows() && selected.len() < demand && error.is_none() && !added.is_full() {
             recipe.env.cancel.check()?;
-            row.slots.fill(Datum::Null);
+            row.slots.clear();
+            row.slots.resize(program.steps.len(), Datum::Null);
             row.results.fill(None);
-            for (slot, reader) in program.inputs.iter().zip(&readers) {
-                row.slots[*slot] = reader.get(*at)?;
+            for reader in &readers {
+                row.slots.push(reader.get(*at)?);
             }
-            match row.run(&program.steps, &recipe.env, &params).await {
+            match row.run(program, &recipe.env, &params).await {
                 Ok(true) => {
                     added.push(program.outputs.iter().map(|slot| &row.slots[*slot]))?;
                     selected.push(*at as u32);
@@ -149,32 +142,30 @@ impl ProgramRun {
 }
 
 impl RowState {
-    /// Whether the row passes.
-    async fn run(&mut self, steps: &[Step], env: &QueryEnv, params: &[Datum]) -> Result<bool> {
-        let mut next = 0;
-        while let Some(step) = steps.get(next) {
-            next += 1;
-            match step {
-                Step::Compute { expr, into } => {
-                    self.slots[*into] = expr.eval(&env.eval(params), &self.slots)?
+    /// Runs the steps for one row, and returns whether the row passes.
+    async fn run(&mut self, program: &RowProgram, env: &QueryEnv, params: &[Datum]) -> Result<bool> {
+        let mut at = 0;
+        while let Some(step) = program.steps.get(at) {
+            self.slots[at] = match &step.work {
+                StepWork::Value(expr) => expr.eval(&env.eval(params), &self.slots)?,
+                StepWork::Deferring(call) => {
+                    let value = call.eval(&env.eval(params), &self.slots)?;
+                    env.session.send_request(|reply| Request::Settle { reply }).await?;
+                    value
                 }
-                Step::Require(slot) if !is_true(&self.slots[*slot]) => return Ok(false),
-                Step::Jump { slot, test, to } if test(&self.slots[*slot]) => next = *to,
-                Step::Require(_) | Step::Jump { .. } => {}
-                Step::Subquery { plan, outer, left, into } => {
-                    self.slots[*into] = self.subquery(*plan, outer, left).await?
-                }
-                Step::FetchSequence(slot) => {
-                    if let Datum::Oid(sequence) = self.slots[*slot] {
+                StepWork::NextValue { sequence, call } => {
+                    if let Datum::Oid(sequence) = self.slots[*sequence] {
                         let calls = self.sequence_calls.entry(sequence).or_default();
                         env.fetch_sequence(sequence, *calls).await?;
                         *calls += 1;
                     }
+                    call.eval(&env.eval(params), &self.slots)?
                 }
-                Step::Settle => env.session.send_request(|reply| Request::Settle { reply }).await?,
-            }
+                StepWork::Subquery { plan, outer, left } => self.subquery(*plan, outer, left).await?,
+            };
+            at = step.next(at, &self.slots[at]);
         }
-        Ok(true)
+        Ok(program.filter.is_none_or(|step| matches!(self.slots[step], Datum::Bool(true))))
     }
 
     async fn subquery(&mut self, plan: usize, outer: &[usize], left: &[usize]) -> Result<Datum> {
@@ -186,8 +177,4 @@ impl RowState {
         let value = self.runners[plan].value(&outer, &left).await?;
         Ok(self.results[plan].insert(value).clone())
     }
-}
-
-pub(super) fn is_true(value: &Datum) -> bool {
-    matches!(value, Datum::Bool(true))
 }

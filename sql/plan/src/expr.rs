@@ -10,7 +10,7 @@
 //! `sorted_list` and `value_list`: IN lists. `domain`: the checks of domains. `routine`: the bodies of user-defined functions.
 //! `tableless`: the queries of bodies that run without a session. `sort_key`: the order of rows.
 //! `stored_calls`: privileges on what checks of domains and partition keys call. `comparison`: operators that need no call.
-//! `fold`: constant folding.
+//! `fold`: constant folding. `steps`: expressions that have to wait, cut into steps.
 
 mod assign;
 mod builtin;
@@ -26,6 +26,7 @@ pub mod set_function;
 mod sort_key;
 mod sorted_list;
 mod special;
+mod steps;
 mod stored_calls;
 mod tableless;
 mod value_list;
@@ -41,4 +42,5 @@ pub use eval::{Compiled, EvalContext};
 pub(crate) use fold::fold;
 pub use set_function::{SetFunction, side_by_side, table_function};
 pub use sort_key::{CallOrder, compare_keys};
+pub use steps::{Step, StepBuilder};
 pub(crate) use stored_calls::StoredCalls;

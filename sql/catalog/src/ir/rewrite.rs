@@ -282,11 +282,11 @@ pub fn any(e: &Expr, test: &dyn Fn(&Expr) -> bool) -> bool {
     found
 }
 
-/// Puts the operand of a simple CASE into one of its arms.
+/// Puts the operand of a simple CASE into one of its conditions. It takes the collation that the condition has given it.
 pub fn set_case_operand(e: &mut Expr, operand: &Expr) -> Result<()> {
     match &mut e.kind {
         ExprKind::CaseOperand => {
-            *e = operand.clone();
+            *e = Expr { ty: e.ty, ..operand.clone() };
             Ok(())
         }
         ExprKind::Case { operand: Some(inner), .. } => set_case_operand(inner, operand),

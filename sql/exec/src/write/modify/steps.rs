@@ -4,7 +4,9 @@
 use super::ModifyExecutor;
 use crate::write::source::column_value;
 use parking_lot::Mutex;
+use rustc_hash::FxHashMap;
 use sql_catalog::cancel::CancelToken;
+use sql_catalog::ir::SubqueryId;
 use sql_functions::set::Rows as Values;
 use sql_plan::expr::routine::{BoundSql, Rows};
 use sql_plan::expr::{CallContext, Compiled, EvalContext, UserFunctions};
@@ -17,16 +19,25 @@ use sql_types::{Oid, Result, SqlError};
 impl ModifyExecutor<'_, '_> {
     pub(super) async fn run_steps(&mut self, steps: &RowSteps, row: &[Datum]) -> Result<Vec<Datum>> {
         self.cx.cancel.check()?;
-        let mut slots = Vec::with_capacity(steps.width + steps.steps.len());
-        slots.extend_from_slice(&row[..steps.width]);
-        for step in &steps.steps {
-            let is_reached = step.guard.is_none_or(|guard| matches!(slots[guard], Datum::Bool(true)));
-            slots.push(if is_reached { self.step_value(&step.work, &slots).await? } else { Datum::Null });
+        let RowSteps { width, steps, results } = steps;
+        let mut slots = Vec::with_capacity(width + steps.len());
+        slots.extend_from_slice(&row[..*width]);
+        slots.resize(width + steps.len(), Datum::Null);
+        let (mut at, mut subqueries) = (0, FxHashMap::default());
+        while let Some(step) = steps.get(at) {
+            slots[width + at] = self.step_value(&step.work, &slots, &mut subqueries).await?;
+            at = step.next(at, &slots[width + at]);
         }
-        Ok(steps.results.iter().map(|slot| slots[*slot].clone()).collect())
+        Ok(results.iter().map(|step| slots[width + step].clone()).collect())
     }
 
-    async fn step_value(&mut self, work: &StepWork, slots: &[Datum]) -> Result<Datum> {
+    /// `of_row` has the values of the correlated subqueries that have run for this row.
+    async fn step_value(
+        &mut self,
+        work: &StepWork,
+        slots: &[Datum],
+        of_row: &mut FxHashMap<SubqueryId, Datum>,
+    ) -> Result<Datum> {
         match work {
             StepWork::Value(expr) => expr.eval(&self.eval, slots),
             StepWork::Call(call) => self.call(call, slots).await,
@@ -38,13 +49,14 @@ impl ModifyExecutor<'_, '_> {
                 let source = ColumnSource::Sequence { sequence: *sequence, ty: TypeRef::of(Oid::INT8) };
                 column_value(self.cx, &self.eval, &source, &[], &[]).await
             }
-            StepWork::Subquery { plan, columns, uncorrelated } => {
-                if let Some(known) = uncorrelated.and_then(|id| self.subqueries.get(&id)) {
+            StepWork::Subquery { plan, columns, id } => {
+                if let Some(known) = id.and_then(|id| of_row.get(&id).or(self.subqueries.get(&id))) {
                     return Ok(known.clone());
                 }
                 let value = Box::pin(self.query_row(plan, columns, slots)).await?.pop();
                 let value = value.ok_or_else(|| SqlError::internal("a subquery without a value"))?;
-                self.subqueries.extend(uncorrelated.map(|id| (id, value.clone())));
+                let known = if columns.is_empty() { &mut self.subqueries } else { of_row };
+                known.extend(id.map(|id| (id, value.clone())));
                 Ok(value)
             }
         }
