@@ -270,13 +270,7 @@ impl Lowerer {
 
     /// Puts constants for the client's parameters, and the sides' columns for those of joins.
     fn settle(&self, query: &mut Query) -> Result<()> {
-        let client = self.client.clone();
         rewrite::query(query, 0, &mut |e, _| {
-            if let ExprKind::Param(n) = e.kind
-                && let Some(value) = client.get(usize::from(n) - 1)
-            {
-                e.kind = ExprKind::Const(value.clone());
-            }
             self.fold(e);
             rewrite::simplify_exists(e);
             Ok(())

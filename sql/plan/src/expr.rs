@@ -40,6 +40,7 @@ pub(crate) use domain::domain_predicate;
 pub use domain::{DomainCheck, DomainRules, bind_domain_check};
 pub use eval::{Compiled, EvalContext};
 pub(crate) use fold::fold;
+pub use fold::{FoldScope, fold_value};
 pub use set_function::{SetFunction, side_by_side, table_function};
 pub use sort_key::{CallOrder, compare_keys};
 pub use steps::{Step, StepBuilder};

@@ -1,10 +1,7 @@
-//! Constant expressions become their values, so that scans and joins can compare with them. One that ends in an error stays:
-//! the error is due only when a row requests it.
+//! Constant folding for one execution, and the constants that it lets scans compare with.
 
-use sql_catalog::ir::{
-    CastKind, Expr, ExprKind, FromIndex, FromItem, FromKind, JoinKind, Query, Rewrite, SessionValue, rewrite,
-};
-use sql_plan::expr::compile;
+use sql_catalog::ir::{CastKind, Expr, ExprKind, FromIndex, FromItem, FromKind, JoinKind, Query, rewrite};
+use sql_plan::expr::{FoldScope, fold_value};
 use sql_plan::plan::ZONE_CHANGE_DAYS;
 use sql_types::registry::Registry;
 use sql_types::types::datetime::{MICROS_PER_DAY, zone};
@@ -14,26 +11,9 @@ use sql_types::{Oid, Result};
 use super::Lowerer;
 
 impl Lowerer {
-    /// Replaces a call or cast of constants, and CURRENT_DATE and its like; operands come before what uses them.
+    /// Unlike the row executor's folding, this keeps the operands of conditionals: `grouping_sets::keep_keys_apart` relies on that.
     pub(super) fn fold(&self, e: &mut Expr) {
-        let foldable = match &e.kind {
-            ExprKind::Call { function, .. } => *function < Oid::FIRST_USER,
-            ExprKind::Cast { .. } | ExprKind::Array { .. } => true,
-            // An index may have been computed for another role, and has to be recognized by its expression.
-            ExprKind::Session(value) => {
-                !matches!(value, SessionValue::CurrentUser | SessionValue::CurrentRole | SessionValue::User)
-            }
-            _ => false,
-        };
-        let mut constant = foldable;
-        e.for_each_child(&mut |child| constant &= matches!(child.kind, ExprKind::Const(_)));
-        if !constant || !self.properties(e).before(self.statement).allows(Rewrite::Move) {
-            return;
-        }
-        let value = compile(e, &|_| None).and_then(|c| c.eval(&self.env.eval(&self.client), &[]));
-        if let Ok(value) = value {
-            e.kind = ExprKind::Const(value);
-        }
+        fold_value(e, &self.env.eval(&self.client), FoldScope::Execution(self.statement));
     }
 
     /// A constant date or timestamp as a timestamp of another type, if all values of that type compare with both alike.

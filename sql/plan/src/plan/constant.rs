@@ -4,7 +4,7 @@
 use sql_bind::bind::{self, ParamTypes};
 use sql_catalog::ir::{Bound, CastKind, Expr, ExprKind, rewrite};
 use sql_syntax::Statement;
-use sql_types::registry::{Registry, Volatility};
+use sql_types::registry::Registry;
 use sql_types::types::Datum;
 use sql_types::{Result, SqlState};
 
@@ -15,24 +15,17 @@ use crate::expr::{EvalContext, compile};
 /// Whether a query has a constant that ends in an error. Must be called when it has failed: it is planned for that.
 pub fn has_failing_constant(cx: &PlanContext, statement: &Statement) -> bool {
     let mut types = ParamTypes::default();
-    let Ok(Bound::Query(mut query)) = bind::bind(&mut cx.bind_context(&mut types), statement) else {
+    let Ok(Bound::Query(query)) = bind::bind(&mut cx.bind_context(&mut types), statement) else {
         return false;
     };
-    let eval = EvalContext { call: CallContext::new(&cx.info, &cx.catalog), params: &[] };
-    let mut fails = false;
-    let walked = rewrite::query(&mut query, 0, &mut |e, _| {
-        if is_constant(e) {
-            match compile(e, &|_| None).and_then(|constant| constant.eval(&eval, &[])) {
-                Ok(value) => e.kind = ExprKind::Const(value),
-                Err(_) => fails = true,
-            }
-        }
-        Ok(())
+    let (call, mut fails) = (CallContext::new(&cx.info, &cx.catalog), false);
+    query.for_each_query(0, &mut |query, _| {
+        query.for_each_expr(&mut |e| fails |= check_constants(e.clone(), call).is_err());
     });
-    walked.is_ok() && fails
+    fails
 }
 
-/// Fails with the data exception that PostgreSQL raises while it folds the constants of a definition, before it reads any row.
+/// Fails with the data exception that PostgreSQL raises while it folds the constants of an expression, before it reads any row.
 pub fn check_constants(mut expr: Expr, call: CallContext<'_>) -> Result<()> {
     fold(&mut expr, None, &EvalContext { call, params: &[] })
 }
@@ -155,17 +148,4 @@ fn evaluated(e: &Expr, eval: &EvalContext<'_>) -> Result<Option<Datum>> {
 
 fn value_of(e: &Expr) -> Option<&Datum> {
     if let ExprKind::Const(value) = &e.kind { Some(value) } else { None }
-}
-
-/// A call or cast of constants that always gives the same.
-fn is_constant(e: &Expr) -> bool {
-    let mut constant = match &e.kind {
-        ExprKind::Call { function, .. } => {
-            Registry::get().proc(*function).is_some_and(|row| row.volatility == Volatility::Immutable)
-        }
-        ExprKind::Cast { .. } => true,
-        _ => false,
-    };
-    e.for_each_child(&mut |child| constant &= matches!(child.kind, ExprKind::Const(_)));
-    constant
 }
