@@ -14,10 +14,10 @@ use sql_catalog::ir::{
     Cte, CteBody, Expr, ExprKind, FromItem, FromKind, Query, Rewrite, Subquery, SubqueryId, SubqueryKind,
     rewrite,
 };
-use sql_plan::plan::key_subquery::{comparison, fits, readers};
-use sql_plan::plan::{conjuncts_of, in_list};
-use sql_types::types::{Datum, TypeRef};
-use sql_types::{Oid, Result, SqlError, SqlState};
+use sql_plan::plan::conjuncts_of;
+use sql_plan::plan::key_subquery::{KeySubquery, put_results, readers};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result};
 use std::sync::Arc;
 
 /// Scalar subqueries of one statement that run first without being a key. Each takes two passes over the statement.
@@ -34,7 +34,7 @@ async fn run_scalars(query: &mut Query, env: &Arc<QueryEnv>, mode: ThreadMode) -
     let mut tried = vec![];
     while let Some(Subquery { id, query: inner, .. }) = next_scalar(query, &tried, &env.catalog).cloned() {
         tried.push(id);
-        let value = match first_column(&inner, 2, env, mode).await {
+        let value = match first_column(&inner, Some(2), env, mode).await {
             Ok(values) if values.len() < 2 => values.into_iter().next().unwrap_or(Datum::Null),
             Err(error) if !error.is_of_data() => return Err(error),
             Ok(_) | Err(_) => continue,
@@ -105,15 +105,16 @@ async fn run_keys(query: &mut Query, env: &Arc<QueryEnv>, mode: ThreadMode) -> R
     let (mut around, mut has_run) = (vec![], false);
     let mut query = query;
     loop {
-        let places = places(query, &around, &env.catalog);
-        if !places.is_empty() {
+        let (keys, mut results) = (keys_to_run(query, &around, &env.catalog), vec![]);
+        for key in &keys {
+            let clauses = around.iter().chain([&query.ctes]).rev();
+            let alone = clauses.fold(key.query.clone(), |inner, ctes| inner.under(ctes.clone()));
+            let values = first_column(&alone, key.max_rows(), env, mode).await?;
+            results.push((key, ExprKind::Const(key.result(values)?)));
+        }
+        if !results.is_empty() {
             has_run = true;
-            let mut conjuncts: Vec<Expr> = query.filter.iter().flat_map(conjuncts_of).cloned().collect();
-            for place in places {
-                let rewritten = evaluate(&conjuncts[place], query, &around, env, mode).await?;
-                conjuncts[place] = rewritten;
-            }
-            query.filter = Some(Expr::new(ExprKind::And(conjuncts), TypeRef::of(Oid::BOOL)));
+            put_results(query, results)?;
         }
         // A query that is merely wrapped in WITH clauses is searched too.
         let own = query.ctes.clone();
@@ -126,18 +127,15 @@ async fn run_keys(query: &mut Query, env: &Arc<QueryEnv>, mode: ThreadMode) -> R
     }
 }
 
-/// Positions of the conjuncts whose subquery can run first and is worth it.
-fn places(query: &Query, around: &[Vec<Cte>], catalog: &CatalogSnapshot) -> Vec<usize> {
+/// Returns the key subqueries that can run first and are worth it.
+fn keys_to_run(query: &Query, around: &[Vec<Cte>], catalog: &CatalogSnapshot) -> Vec<KeySubquery> {
     let never = |e: &Expr| matches!(e.kind, ExprKind::Const(Datum::Bool(false) | Datum::Null));
     if query.filter.iter().flat_map(conjuncts_of).any(never) {
         return vec![];
     }
-    let conjuncts = query.filter.iter().flat_map(conjuncts_of).enumerate();
-    let is_chosen = |conjunct: &Expr| {
-        fits(conjunct, query, around)
-            .is_some_and(|(_, subquery, _)| can_run_first(&subquery.query, query, catalog))
-    };
-    conjuncts.filter(|(_, conjunct)| is_chosen(conjunct)).map(|(at, _)| at).collect()
+    let mut keys = KeySubquery::all_of(query, around);
+    keys.retain(|key| can_run_first(&key.query, query, catalog));
+    keys
 }
 
 /// A subquery that runs first has its own run of the WITH queries that it reads, directly or through others. A volatile one
@@ -153,43 +151,9 @@ fn can_run_first(subquery: &Query, query: &Query, catalog: &CatalogSnapshot) -> 
     })
 }
 
-/// The conjunct with its subquery's result.
-async fn evaluate(
-    conjunct: &Expr,
-    query: &Query,
-    around: &[Vec<Cte>],
-    env: &Arc<QueryEnv>,
-    mode: ThreadMode,
-) -> Result<Expr> {
-    let (column, subquery, list) =
-        comparison(conjunct).ok_or_else(|| SqlError::internal("a comparison that is none any more"))?;
-    let mut alone = subquery.query.clone().under(query.ctes.clone());
-    for ctes in around.iter().rev() {
-        alone = alone.under(ctes.clone());
-    }
-    let ty = subquery.query.targets.iter().find(|t| !t.junk).map(|t| t.expr.ty);
-    let ty = ty.ok_or_else(|| SqlError::internal("a subquery without a column"))?;
-    let max = if list { usize::MAX } else { 2 };
-    let values = first_column(&alone, max, env, mode).await?;
-    if let (true, SubqueryKind::Quantified { functions, .. }) = (list, &subquery.kind) {
-        let array = Datum::array(ty.oid, values);
-        return in_list(column, ty, functions, |ty| Expr::constant(array, TypeRef::of(ty)));
-    }
-    if values.len() > 1 {
-        let message = "more than one row returned by a subquery used as an expression";
-        return Err(SqlError::new(SqlState::CARDINALITY_VIOLATION, message));
-    }
-    let value = Expr::constant(values.into_iter().next().unwrap_or(Datum::Null), ty);
-    let mut rewritten = conjunct.clone();
-    if let ExprKind::Call { args, .. } = &mut rewritten.kind {
-        args[1] = value;
-    }
-    Ok(rewritten)
-}
-
 async fn first_column(
     query: &Query,
-    max: usize,
+    max_rows: Option<u64>,
     env: &Arc<QueryEnv>,
     mode: ThreadMode,
 ) -> Result<Vec<Datum>> {
@@ -210,7 +174,7 @@ async fn first_column(
         let reader = ColumnReader::new(batch.column(0), ty)?;
         for row in 0..batch.num_rows() {
             values.push(reader.get(row)?);
-            if values.len() == max {
+            if max_rows == Some(values.len() as u64) {
                 return Ok(values);
             }
         }

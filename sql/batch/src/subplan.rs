@@ -20,13 +20,13 @@ use futures::StreamExt;
 use key_set::{KeySet, KeySetBuilder};
 use rustc_hash::FxHashMap;
 use sql_functions::aggregate::nest;
-use sql_plan::expr::Compiled;
+use sql_plan::expr::{Compiled, scalar_result};
 use sql_plan::plan::row_key;
 use sql_runtime::resources::error::{from_df, to_df};
 use sql_runtime::resources::{RowStore, StoreReader, bytes_of};
 use sql_types::types::order::integer;
 use sql_types::types::{Datum, opaque};
-use sql_types::{Oid, Result, SqlError, SqlState};
+use sql_types::{Oid, Result, SqlError};
 use std::sync::{Arc, OnceLock};
 
 /// Results are cached for outer values seen before, until they take this many bytes.
@@ -155,14 +155,12 @@ impl Runner {
     async fn compute(&self, outer: &[Datum]) -> Result<Datum> {
         match self.sub.kind {
             SubPlanKind::Exists => Ok(Datum::Bool(!self.run(outer, 1).await?.is_empty())),
-            SubPlanKind::Scalar => match &self.run(outer, 2).await?[..] {
-                [] => Ok(Datum::Null),
-                [row] => Ok(row.first().cloned().unwrap_or(Datum::Null)),
-                _ => Err(SqlError::new(
-                    SqlState::CARDINALITY_VIOLATION,
-                    "more than one row returned by a subquery used as an expression",
-                )),
-            },
+            SubPlanKind::Scalar => scalar_result(
+                self.run(outer, 2)
+                    .await?
+                    .into_iter()
+                    .map(|row| row.into_iter().next().unwrap_or(Datum::Null)),
+            ),
             SubPlanKind::Array { element, nested } => {
                 let rows = self.run(outer, usize::MAX).await?;
                 let values: Vec<Datum> = rows.into_iter().filter_map(|row| row.into_iter().next()).collect();

@@ -43,5 +43,6 @@ pub(crate) use fold::fold;
 pub use fold::{FoldScope, fold_value};
 pub use set_function::{SetFunction, side_by_side, table_function};
 pub use sort_key::{CallOrder, compare_keys};
+pub use special::scalar_result;
 pub use steps::{Step, StepBuilder};
 pub(crate) use stored_calls::StoredCalls;

@@ -188,8 +188,8 @@ pub(super) async fn modify(
     });
     let total = child.estimate.total;
     node.estimate = Estimate { startup: child.estimate.startup, total, rows: 0.0, width: 0 };
-    for first in modify.first.iter().flat_map(|first| &first.queries) {
-        let mut init_plan = inner_select(explain, (&first.select, Some(&first.query)), &params, cx)?;
+    for (key, select) in modify.first.iter().flat_map(|first| &first.queries) {
+        let mut init_plan = inner_select(explain, (select, Some(&key.query)), &params, cx)?;
         init_plan.role = "InitPlan";
         init_plan.name = Some("InitPlan".into());
         node = node.over(init_plan);

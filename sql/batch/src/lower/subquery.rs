@@ -235,18 +235,10 @@ impl Lowerer {
     /// Plans a subquery with an environment of its own.
     fn nested(&self, query: &Query, reader: Reader) -> Result<(super::Lowered, Arc<QueryEnv>)> {
         let env = self.env.nested();
-        let mut max = self.params;
-        let mut copy = query.clone();
-        rewrite::query(&mut copy, 0, &mut |e, _| {
-            if let ExprKind::Param(n) = e.kind {
-                max = max.max(usize::from(n));
-            }
-            Ok(())
-        })?;
         let mut lowerer = Lowerer {
             env: env.clone(),
             client: self.client.clone(),
-            params: max,
+            params: self.params.max(query.last_param()),
             frames: self.frames.clone(),
             next: self.next.clone(),
             cost_class: self.cost_class.clone(),

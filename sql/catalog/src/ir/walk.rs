@@ -145,6 +145,15 @@ impl Query {
         reads
     }
 
+    /// The highest number of a parameter in it or in the queries inside it, or 0.
+    pub fn last_param(&self) -> usize {
+        let mut last = 0;
+        self.for_each_query(0, &mut |query, _| {
+            query.for_each_expr(&mut |e| e.walk(&mut |e| raise_to_param(&mut last, e)))
+        });
+        last
+    }
+
     /// This query and every query inside it, with the number of queries around each.
     pub fn for_each_query<'q>(&'q self, depth: u16, visit: &mut dyn FnMut(&'q Query, u16)) {
         visit(self, depth);
@@ -214,6 +223,15 @@ impl Modify {
         }
     }
 
+    /// As `Query::last_param`.
+    pub fn last_param(&self) -> usize {
+        let mut last = 0;
+        let mut visit = |e: &Expr| e.walk(&mut |e| raise_to_param(&mut last, e));
+        self.for_each_expr(&mut visit);
+        self.for_each_query(0, &mut |query, _| query.for_each_expr(&mut visit));
+        last
+    }
+
     /// The queries of a modification; its own is at `depth`.
     pub fn for_each_query<'q>(&'q self, depth: u16, visit: &mut dyn FnMut(&'q Query, u16)) {
         self.query.for_each_query(depth, visit);
@@ -239,6 +257,12 @@ impl Bound {
             Bound::Rewritten(rewritten) => return rewritten.parts().any(|part| part.any_expr(is_one)),
         }
         found
+    }
+}
+
+fn raise_to_param(last: &mut usize, e: &Expr) {
+    if let ExprKind::Param(number) = e.kind {
+        *last = usize::from(number).max(*last);
     }
 }
 

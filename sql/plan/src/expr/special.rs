@@ -18,6 +18,14 @@ pub(super) fn bool_of(value: &Datum) -> Option<bool> {
     }
 }
 
+/// Returns the result of a scalar subquery, given the values in its first rows.
+pub fn scalar_result(values: impl IntoIterator<Item = Datum>) -> Result<Datum> {
+    let mut values = values.into_iter();
+    let value = values.next().unwrap_or(Datum::Null);
+    let message = "more than one row returned by a subquery used as an expression";
+    values.next().map_or(Ok(value), |_| Err(SqlError::new(SqlState::CARDINALITY_VIOLATION, message)))
+}
+
 /// IS [NOT] NULL; of a row it checks every field.
 pub(super) fn is_null(value: &Datum, negated: bool) -> bool {
     match value {

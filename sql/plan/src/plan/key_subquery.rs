@@ -1,29 +1,74 @@
-//! Uncorrelated subqueries whose results can choose the keys that a table is read by.
+//! Uncorrelated subqueries whose results can choose the keys that a table is read by. They run before their query. A modification
+//! takes their results as parameters (`modify::first`), and the batch executor as constants.
 
+use sql_bind::bind::conjuncts_of;
 use sql_catalog::catalog::Descriptor;
 use sql_catalog::ir::{Cte, CteBody, Expr, ExprKind, FromKind, Query, RowCompareOp, Subquery, SubqueryKind};
 use sql_types::registry::{OperatorRow, Registry};
-use sql_types::types::TypeRef;
+use sql_types::types::{Datum, TypeRef};
 use sql_types::{Oid, Result, SqlError};
 
-/// The column, the subquery and whether it is a list, if a conjunct of the query's filter compares a key with a
-/// subquery that can run first.
-pub fn key_subquery<'e>(query: &Query, conjunct: &'e Expr) -> Option<(&'e Expr, &'e Subquery, bool)> {
-    fits(conjunct, query, &[])
+use crate::expr::scalar_result;
+
+/// A subquery that a conjunct of WHERE compares a key with.
+#[derive(Debug)]
+pub struct KeySubquery {
+    pub query: Query,
+    /// The conjunct is an IN, so the result is an array of all values.
+    pub is_list: bool,
+    /// The type of its values.
+    ty: TypeRef,
+    /// The position of the conjunct.
+    conjunct: usize,
 }
 
-pub fn fits<'e>(
-    conjunct: &'e Expr,
-    query: &Query,
-    around: &[Vec<Cte>],
-) -> Option<(&'e Expr, &'e Subquery, bool)> {
-    comparison(conjunct).filter(|(column, subquery, list)| {
-        is_key(query, column, *list) && is_standalone(subquery, query, around)
-    })
+impl KeySubquery {
+    /// Finds those of a query. `around` has the WITH clauses that the query is wrapped in.
+    pub fn all_of(query: &Query, around: &[Vec<Cte>]) -> Vec<KeySubquery> {
+        let of_conjunct =
+            |(conjunct, e)| {
+                let (column, subquery, is_list) = comparison(e)?;
+                let ty = subquery.query.targets.iter().find(|target| !target.junk)?.expr.ty;
+                (is_key(query, column, is_list) && is_standalone(subquery, query, around))
+                    .then(|| KeySubquery { query: subquery.query.clone(), is_list, ty, conjunct })
+            };
+        query.filter.iter().flat_map(conjuncts_of).enumerate().filter_map(of_conjunct).collect()
+    }
+
+    /// The number of rows to read. A second row shows that a scalar subquery has too many.
+    pub fn max_rows(&self) -> Option<u64> {
+        (!self.is_list).then_some(2)
+    }
+
+    /// Makes its result of the values in its rows.
+    pub fn result(&self, values: Vec<Datum>) -> Result<Datum> {
+        if self.is_list { Ok(Datum::array(self.ty.oid, values)) } else { scalar_result(values) }
+    }
+}
+
+/// Puts a parameter or a constant in place of each of these subqueries of the query.
+pub fn put_results<'k>(
+    query: &mut Query,
+    results: impl IntoIterator<Item = (&'k KeySubquery, ExprKind)>,
+) -> Result<()> {
+    let mut conjuncts: Vec<Expr> = query.filter.iter().flat_map(conjuncts_of).cloned().collect();
+    for (key, result) in results {
+        let conjunct = &mut conjuncts[key.conjunct];
+        match &mut conjunct.kind {
+            ExprKind::Call { args, .. } => args[1] = Expr::new(result, key.ty),
+            ExprKind::Subquery(it) if let SubqueryKind::Quantified { left, functions, .. } = &it.kind => {
+                *conjunct =
+                    in_list(&left[0], key.ty, functions, |array| Expr::new(result, TypeRef::of(array)))?
+            }
+            _ => return Err(SqlError::internal("a key subquery without its comparison")),
+        }
+    }
+    query.filter = Some(Expr::new(ExprKind::And(conjuncts), TypeRef::of(Oid::BOOL)));
+    Ok(())
 }
 
 /// `column = (SELECT …)` and `column IN (SELECT …)`; the last is true for IN, which `in_list` can then express.
-pub fn comparison(conjunct: &Expr) -> Option<(&Expr, &Subquery, bool)> {
+pub(super) fn comparison(conjunct: &Expr) -> Option<(&Expr, &Subquery, bool)> {
     match &conjunct.kind {
         ExprKind::Call { operator, args, .. } => {
             let [column, value] = &args[..] else { return None };

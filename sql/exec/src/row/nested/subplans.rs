@@ -4,12 +4,13 @@ use super::{Found, MAX_BYTES, Row, Search, Stage, Stop};
 use rustc_hash::{FxHashMap, FxHashSet};
 use sql_functions::aggregate::nest;
 use sql_functions::set;
+use sql_plan::expr::scalar_result;
 use sql_plan::plan::cost::{CALL, ROW};
 use sql_plan::plan::{
     CallPlan, Calls, InnerQuery, NestedQuery, NestedSubPlan, Question, SubPlanKind, hash_key,
 };
 use sql_types::types::{Datum, opaque};
-use sql_types::{Oid, Result, SqlError, SqlState};
+use sql_types::{Oid, Result, SqlError};
 use std::sync::Arc;
 
 /// What is known of the queries inside the statement, by their addresses.
@@ -81,14 +82,9 @@ impl Search<'_, '_> {
         let rows = self.remembered(inner, row, max).await?;
         Ok(match question {
             Question::Exists => Datum::Bool(!rows.is_empty()),
-            Question::Scalar => match &rows[..] {
-                [] => Datum::Null,
-                [only] => only.first().cloned().unwrap_or(Datum::Null),
-                _ => {
-                    let message = "more than one row returned by a subquery used as an expression";
-                    return Err(SqlError::new(SqlState::CARDINALITY_VIOLATION, message).into());
-                }
-            },
+            Question::Scalar => {
+                scalar_result(rows.iter().map(|row| row.first().cloned().unwrap_or(Datum::Null)))?
+            }
             Question::Array { element, nested } => {
                 let values: Vec<Datum> = rows.iter().filter_map(|row| row.first().cloned()).collect();
                 if *nested && !values.is_empty() { nest(&values)? } else { Datum::array(*element, values) }

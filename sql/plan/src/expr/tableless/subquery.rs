@@ -4,11 +4,11 @@ use sql_catalog::ir::{Subquery, SubqueryKind};
 use sql_functions::aggregate::nest;
 use sql_types::registry::Registry;
 use sql_types::types::Datum;
-use sql_types::{Oid, Result, SqlError, SqlState};
+use sql_types::{Oid, Result, SqlError};
 
 use super::scope::Exprs;
 use super::{Scope, TablelessQuery};
-use crate::expr::{Compiled, EvalContext, row_comparison};
+use crate::expr::{Compiled, EvalContext, row_comparison, scalar_result};
 
 #[derive(Debug)]
 pub(in crate::expr) struct TablelessSubquery {
@@ -53,14 +53,7 @@ impl TablelessSubquery {
         let values = |max| self.query.rows(cx, outer, max).map(|rows| rows.concat());
         match &self.kind {
             Kind::Exists => Ok(Datum::Bool(!self.query.rows(cx, outer, 1)?.is_empty())),
-            Kind::Scalar => match &values(2)?[..] {
-                [] => Ok(Datum::Null),
-                [only] => Ok(only.clone()),
-                _ => Err(SqlError::new(
-                    SqlState::CARDINALITY_VIOLATION,
-                    "more than one row returned by a subquery used as an expression",
-                )),
-            },
+            Kind::Scalar => scalar_result(values(2)?),
             Kind::Array(ty) => {
                 let (values, catalog) = (values(usize::MAX)?, cx.call.catalog);
                 if !values.is_empty() && self.query.types() == [*ty] {

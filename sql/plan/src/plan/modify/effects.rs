@@ -93,16 +93,7 @@ impl Effect {
 
 /// Whether a subquery is an uncorrelated IN or ANY.
 fn is_list(subquery: &Subquery) -> bool {
-    matches!(subquery.kind, SubqueryKind::Quantified { .. }) && !is_correlated(subquery)
-}
-
-fn is_correlated(subquery: &Subquery) -> bool {
-    let mut found = false;
-    subquery.query.for_each_query(0, &mut |query, depth| {
-        let is_outer = |e: &Expr| matches!(e.kind, ExprKind::Column(column) if column.levels_up > depth);
-        query.for_each_expr(&mut |expr| found |= rewrite::any(expr, &is_outer));
-    });
-    found
+    matches!(subquery.kind, SubqueryKind::Quantified { .. }) && !subquery.query.is_correlated()
 }
 
 /// Whether a value has to wait for its row.
@@ -120,7 +111,7 @@ fn waits_whole(expr: &Expr, effect: Effect) -> bool {
 /// Takes the conjuncts with side effects out of WHERE, unless they read other ranges than the first.
 pub(super) fn take_filter(query: &mut Query, catalog: &CatalogSnapshot) -> Option<Expr> {
     let waits = |e: &Expr| {
-        waits_whole(e, Effect::with_subqueries(e, catalog, is_correlated))
+        waits_whole(e, Effect::with_subqueries(e, catalog, |it| it.query.is_correlated()))
             && columns_of(e).iter().all(|(column, _)| column.range.0 == 0)
     };
     let (late, early) = query.filter.iter().flat_map(conjuncts_of).cloned().partition(waits);
