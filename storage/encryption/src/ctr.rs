@@ -1,13 +1,10 @@
 //! AES-256 in counter mode (NIST SP 800-38A). The counter is the block's number in the file, big-endian.
 
-use aes::cipher::{BlockCipherEncrypt, KeyInit};
-use aes::{Aes256Enc, Block};
+use aes::Aes256Enc;
+use aes::cipher::{InnerIvInit, KeyInit, StreamCipher, StreamCipherSeek};
+use ctr::{Ctr128BE, CtrCore};
 
 use crate::key::random;
-
-const BLOCK_BYTES: usize = 16;
-/// The processor encrypts the blocks of one call in parallel.
-const BATCH_BLOCKS: usize = 128;
 
 /// The keystream of one file. The caller must never store two different bytes for one offset.
 pub struct Ctr(Aes256Enc);
@@ -23,21 +20,10 @@ impl Ctr {
     }
 
     /// Encrypts or decrypts the bytes at `offset` of the file.
-    pub fn apply(&self, offset: u64, mut bytes: &mut [u8]) {
-        let (mut counter, mut skipped) = (offset / BLOCK_BYTES as u64, offset as usize % BLOCK_BYTES);
-        let mut batch = [Block::default(); BATCH_BLOCKS];
-        while !bytes.is_empty() {
-            let part;
-            (part, bytes) = bytes.split_at_mut(bytes.len().min(BATCH_BLOCKS * BLOCK_BYTES - skipped));
-            let blocks = &mut batch[..(skipped + part.len()).div_ceil(BLOCK_BYTES)];
-            for block in blocks.iter_mut() {
-                *block = u128::from(counter).to_be_bytes().into();
-                counter += 1;
-            }
-            self.0.encrypt_blocks(blocks);
-            let keystream = &Block::slice_as_flattened(blocks)[std::mem::take(&mut skipped)..];
-            part.iter_mut().zip(keystream).for_each(|(byte, key)| *byte ^= key);
-        }
+    pub fn apply(&self, offset: u64, bytes: &mut [u8]) {
+        let mut stream = Ctr128BE::from_core(CtrCore::inner_iv_init(&self.0, &[0; 16].into()));
+        stream.seek(offset);
+        stream.apply_keystream(bytes);
     }
 
     /// Like `apply`, on a copy.
