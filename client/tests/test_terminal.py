@@ -70,6 +70,22 @@ class Terminal(Case):
         self.assertIn('[{"n":5}]\r\nTime: ', self.press("\\i scr\t\r"))
         self.end("exit\r")
 
+    def test_control_characters_are_escaped_even_without_colors(self) -> None:
+        self.sql('CREATE TABLE "a\x1b]0;one" (); CREATE TABLE "a\x1b]0;two" ()')
+        self.env["NO_COLOR"] = "1"
+        self.shell()
+        shown = self.press("TABLE a\t\to\t;\r")
+        self.assertIn('"a\\u001b]0;two"', shown)
+        self.assertIn('TABLE "a\\u001b]0;one"', shown)
+        self.assertNotIn("\x1b]", shown)
+        self.end(CTRL_D)
+
+    def test_lines_that_are_typed_ahead_and_tabs_in_data(self) -> None:
+        self.shell()
+        self.press("CREATE TABLE t (a int, b int);\rCOPY t FROM stdin;\r1\t2\r\\.\r\tTABLE t;\r", '[{"a":1,"b":2}]')
+        self.press("")
+        self.end(CTRL_D)
+
     def test_ctrl_c_keeps_the_session(self) -> None:
         self.shell()
         self.press("CREATE TEMP TABLE t (n int);\r")
@@ -89,6 +105,10 @@ class Terminal(Case):
         self.assertIn("Connecting again", self.press("SELECT pg_terminate_backend(pg_backend_pid()), pg_sleep(60);\r"))
         self.assertIn("(1 row)", self.press("SELECT 1;\r"))
         self.end(CTRL_D)
+        self.start("sql")
+        self.press("", "Password: ")
+        self.press(f"half{CTRL_C}", "password missing")
+        self.assertEqual((self.process.wait(TIMEOUT), termios.tcgetattr(self.slave)), (2, self.mode))
 
     def test_top_and_the_progress_bar(self) -> None:
         self.start("top", "--interval=3600")

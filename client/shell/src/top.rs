@@ -60,7 +60,7 @@ impl Top {
             if self.json {
                 say(&format!(r#"{{"nodes":{nodes},"sessions":{sessions}}}"#).replace("\n ", ""))?;
             } else if is_live {
-                let lines = nodes.lines().chain([""]).chain(sessions.lines()).take(terminal::size().1 - 1);
+                let lines = nodes.lines().chain([""]).chain(sessions.lines()).take(terminal::height() - 1);
                 // This clears the screen, and cuts long lines instead of wrapping them.
                 writeln!(io::stdout(), "\x1b[H\x1b[J\x1b[?7l{}\x1b[?7h", Vec::from_iter(lines).join("\n"))?;
             } else {

@@ -1,205 +1,122 @@
-//! A line editor with the common keys of Readline.
+//! The line editor, which is `rustyline` with this shell's completion and history.
 
-use super::history::History;
-use crate::print::printable;
-use crate::terminal::{self, Key, RawMode};
-use std::io::{self, Write};
-use std::ops::Range;
+use super::history::{HistoryFile, KEPT_ENTRIES};
+use crate::print::{printable, report};
+use rustyline::completion::{Completer, Pair};
+use rustyline::config::{BellStyle, ColorMode, CompletionType, Config};
+use rustyline::error::ReadlineError;
+use rustyline::highlight::{CmdKind, Highlighter};
+use rustyline::history::DefaultHistory;
+use std::borrow::Cow;
+use std::io::ErrorKind::InvalidData;
+use std::rc::{Rc, Weak};
+use std::sync::mpsc::{self, Sender};
 use transfer::{Error, Result};
-use unicode_segmentation::UnicodeSegmentation;
-use unicode_width::UnicodeWidthStr;
 
-const MAX_LISTED_COMPLETIONS: usize = 100;
-
-/// It takes a text and the cursor's offset, and returns where the word there begins and what could replace it.
-pub(super) type Complete<'c> = &'c mut dyn FnMut(&str, usize) -> (usize, Vec<String>);
+/// A completion is the offset at which a word begins, and the candidates that could replace the word.
+type Completion = (usize, Vec<String>);
+/// The function takes a text and the cursor's offset.
+pub(super) type Complete<'c> = &'c mut (dyn FnMut(&str, usize) -> Completion + Send);
+/// A request has the arguments of [`Complete`], and the channel for its result.
+type Request = (String, usize, Sender<Completion>);
 
 pub(super) struct Editor {
-    pub(super) history: History,
-    text: String,
-    cursor: usize,
-    killed: String,
-    /// The text comes from this entry of the history. Past the last one, it is the draft.
-    recalled: usize,
-    draft: String,
-    /// The terminal's cursor is this many rows below the first one drawn.
-    cursor_row: usize,
-}
-
-fn emit(text: &str) -> io::Result<()> {
-    io::stdout().write_all(text.as_bytes()).and_then(|()| io::stdout().flush())
+    /// One editor reads all entries, because it holds the keys that were typed ahead.
+    lines: rustyline::Editor<Helper, DefaultHistory>,
+    history: HistoryFile,
 }
 
 impl Editor {
-    pub(super) fn new() -> Editor {
-        let [text, killed, draft] = [const { String::new() }; 3];
-        Editor { history: History::load(), text, cursor: 0, killed, recalled: 0, draft, cursor_row: 0 }
+    pub(super) fn new() -> rustyline::Result<Editor> {
+        let config = Config::builder()
+            .max_history_size(KEPT_ENTRIES)?
+            .completion_type(CompletionType::List)
+            .bell_style(BellStyle::None)
+            // The highlighter escapes control characters, so NO_COLOR must not turn it off.
+            .color_mode(ColorMode::Forced);
+        let (mut lines, history) = (rustyline::Editor::with_config(config.build())?, HistoryFile::new());
+        for entry in history.load() {
+            lines.add_history_entry(entry)?;
+        }
+        Ok(Editor { lines, history })
     }
 
     /// Returns an entry, or `None` after Ctrl-D. Without `complete`, Tab is a character.
-    pub(super) fn read(
-        &mut self,
-        prompt: &str,
-        mut complete: Option<Complete<'_>>,
-    ) -> Result<Option<String>> {
-        (self.text, self.cursor, self.recalled) = (String::new(), 0, self.history.entries.len());
-        loop {
-            let mode = RawMode::enter()?;
-            // The terminal marks a paste, whose tabs and line ends are then text.
-            emit("\x1b[?2004h")?;
-            let key = self.edit(prompt, &mut complete);
-            emit("\x1b[?2004l")?;
-            self.leave(prompt, if matches!(key, Ok(Key::Control('c'))) { "^C" } else { "" })?;
-            drop(mode);
-            match key? {
-                Key::Control('z') => terminal::raise(libc::SIGTSTP),
-                Key::Control('c') => return Err(Error::canceled()),
-                key => return Ok((key == Key::Enter).then(|| self.text.clone())),
+    pub(super) fn read(&mut self, prompt: &str, complete: Option<Complete<'_>>) -> Result<Option<String>> {
+        // The editor outlives the borrow in `complete`, so a thread holds that and answers the helper until `requests` is dropped.
+        let entry = std::thread::scope(|scope| {
+            let requests = complete.map(|complete| {
+                let (sender, requests) = mpsc::channel::<Request>();
+                scope.spawn(move || {
+                    requests.iter().try_for_each(|(text, at, reply)| reply.send(complete(&text, at)))
+                });
+                Rc::new(sender)
+            });
+            self.lines.set_helper(Some(Helper(requests.as_ref().map(Rc::downgrade).unwrap_or_default())));
+            self.lines.readline(&*printable(prompt))
+        });
+        match entry {
+            Ok(entry) => Ok(Some(entry)),
+            Err(ReadlineError::Eof) => Ok(None),
+            Err(ReadlineError::Interrupted) => Err(Error::canceled()),
+            Err(ReadlineError::Io(error)) if error.kind() == InvalidData => {
+                report("The input is discarded, because it is not UTF-8.");
+                Err(Error::canceled())
             }
+            Err(error) => Err(Error::input(error)),
         }
     }
 
-    /// Returns the key that ends the editing.
-    fn edit(&mut self, prompt: &str, complete: &mut Option<Complete<'_>>) -> io::Result<Key> {
-        loop {
-            self.draw(prompt)?;
-            let key = match terminal::read_key()? {
-                Key::Control('r') => self.search()?,
-                key => key,
-            };
-            let is_indenting =
-                self.text[..self.cursor].rsplit('\n').next().is_some_and(|line| line.trim().is_empty());
-            match (key, complete.as_mut()) {
-                (key @ (Key::Enter | Key::Control('c' | 'z')), _) => return Ok(key),
-                (key @ Key::Control('d'), _) if self.text.is_empty() => return Ok(key),
-                (Key::Control('l'), _) => emit("\x1b[H\x1b[J")?,
-                (Key::Tab, Some(complete)) if !is_indenting => self.complete(prompt, complete)?,
-                (key, _) => self.apply(key),
-            }
+    pub(super) fn remember(&mut self, entry: &str) {
+        if self.lines.add_history_entry(entry).is_ok_and(|is_new| is_new) {
+            self.history.append(entry);
         }
-    }
-
-    fn apply(&mut self, key: Key) {
-        let (at, (before, after)) = (self.cursor, self.text.split_at(self.cursor));
-        let (is_word, is_gap) = (|c: char| c.is_alphanumeric(), |c: char| !c.is_alphanumeric());
-        let previous = at - before.graphemes(true).next_back().map_or(0, str::len);
-        let next = at + after.graphemes(true).next().map_or(0, str::len);
-        let word_start = before.trim_end_matches(is_gap).trim_end_matches(is_word).len();
-        let word_end = self.text.len() - after.trim_start_matches(is_gap).trim_start_matches(is_word).len();
-        match key {
-            Key::Text(text) => self.replace(at..at, &text),
-            Key::Tab => self.replace(at..at, "\t"),
-            Key::Backspace => self.replace(previous..at, ""),
-            Key::Delete | Key::Control('d') => self.replace(at..next, ""),
-            Key::Control('a') => self.cursor = 0,
-            Key::Control('e') => self.cursor = self.text.len(),
-            Key::Control('b') => self.cursor = previous,
-            Key::Control('f') => self.cursor = next,
-            Key::Alt('b') => self.cursor = word_start,
-            Key::Alt('f') => self.cursor = word_end,
-            Key::Control('k') => self.kill(at..self.text.len()),
-            Key::Control('u') => self.kill(0..at),
-            Key::Control('w') => {
-                self.kill(before.trim_end().trim_end_matches(|c: char| !c.is_whitespace()).len()..at)
-            }
-            Key::Alt('\x7f') => self.kill(word_start..at),
-            Key::Alt('d') => self.kill(at..word_end),
-            Key::Control('y') => self.replace(at..at, &self.killed.clone()),
-            Key::Control('p') if self.recalled > 0 => self.recall(self.recalled - 1),
-            Key::Control('n') if self.recalled < self.history.entries.len() => self.recall(self.recalled + 1),
-            _ => {}
-        }
-    }
-
-    fn replace(&mut self, range: Range<usize>, text: &str) {
-        self.cursor = range.start + text.len();
-        self.text.replace_range(range, text);
-    }
-
-    fn kill(&mut self, range: Range<usize>) {
-        self.killed = self.text[range.clone()].to_owned();
-        self.replace(range, "");
-    }
-
-    fn recall(&mut self, entry: usize) {
-        if self.recalled == self.history.entries.len() {
-            self.draft.clone_from(&self.text);
-        }
-        self.text.clone_from(self.history.entries.get(entry).unwrap_or(&self.draft));
-        (self.recalled, self.cursor) = (entry, self.text.len());
-    }
-
-    /// Searches the history backwards while the user types, and returns the key that ends the search.
-    fn search(&mut self) -> io::Result<Key> {
-        let (mut wanted, mut label) = (String::new(), "search");
-        loop {
-            self.draw(&format!("({label} '{wanted}') "))?;
-            let mut end = self.history.entries.len();
-            match terminal::read_key()? {
-                Key::Text(text) => wanted += &text.to_lowercase(),
-                Key::Backspace => _ = wanted.pop(),
-                Key::Control('r') => end = self.recalled,
-                key => return Ok(key),
-            }
-            let found =
-                self.history.entries[..end].iter().rposition(|entry| entry.to_lowercase().contains(&wanted));
-            label = if found.is_some() { "search" } else { "failed search" };
-            self.recall(found.unwrap_or(self.recalled));
-        }
-    }
-
-    /// Inserts what all candidates share, or else lists them.
-    fn complete(&mut self, prompt: &str, complete: Complete<'_>) -> io::Result<()> {
-        let (start, candidates) = complete(&self.text, self.cursor);
-        let Some(mut shared) = candidates.first().cloned() else { return Ok(()) };
-        while !candidates.iter().all(|candidate| candidate.starts_with(&shared)) {
-            shared.pop();
-        }
-        if candidates.len() == 1 && !shared.ends_with(['.', '/']) {
-            shared.push(' ');
-        }
-        if shared.len() > self.cursor - start {
-            self.replace(start..self.cursor, &shared);
-            return Ok(());
-        }
-        let (listed, others) = candidates.split_at(candidates.len().min(MAX_LISTED_COMPLETIONS));
-        self.leave(
-            prompt,
-            &format!("\n{}{}", printable(&listed.join("  ")), if others.is_empty() { "" } else { "  …" }),
-        )
-    }
-
-    fn erase(&mut self) -> String {
-        "\x1b[A".repeat(std::mem::take(&mut self.cursor_row)) + "\r\x1b[J"
-    }
-
-    /// Prints the whole entry, and moves below it.
-    fn leave(&mut self, prompt: &str, suffix: &str) -> io::Result<()> {
-        emit(&format!("{}{}{}{suffix}\n", self.erase(), printable(prompt), printable(&self.text)))
-    }
-
-    /// Draws the rows around the cursor. The last column stays empty, because terminals differ in when they wrap.
-    fn draw(&mut self, prompt: &str) -> io::Result<()> {
-        let (width, height) = terminal::size();
-        let (mut rows, mut row, mut column, mut ends) = (vec![], String::new(), 0, vec![]);
-        for part in [prompt, &self.text[..self.cursor], &self.text[self.cursor..]] {
-            for grapheme in printable(part).replace('\t', "    ").graphemes(true) {
-                if grapheme == "\n" || column + grapheme.width() >= width {
-                    rows.push(std::mem::take(&mut row));
-                    column = 0;
-                }
-                if grapheme != "\n" {
-                    row += grapheme;
-                    column += grapheme.width();
-                }
-            }
-            ends.push((rows.len(), column));
-        }
-        rows.push(row);
-        let (row, column) = ends[1];
-        let shown = (row + 1).saturating_sub(height)..rows.len().min(height.max(row + 1));
-        let (erase, up) = (self.erase(), "\x1b[A".repeat(shown.end - 1 - row));
-        self.cursor_row = row - shown.start;
-        emit(&format!("{erase}{}{up}\x1b[{}G", rows[shown].join("\n"), column + 1))
     }
 }
+
+struct Helper(Weak<Sender<Request>>);
+
+impl Completer for Helper {
+    type Candidate = Pair;
+
+    fn complete(
+        &self,
+        text: &str,
+        cursor: usize,
+        _: &rustyline::Context<'_>,
+    ) -> rustyline::Result<(usize, Vec<Pair>)> {
+        let pair = |name: String| Pair { display: printable(&name).into_owned(), replacement: name };
+        let is_indenting = text[..cursor].rsplit('\n').next().is_some_and(|line| line.trim().is_empty());
+        let Some(requests) = self.0.upgrade().filter(|_| !is_indenting) else {
+            return Ok((cursor, vec![pair("\t".to_owned())]));
+        };
+        let (reply, completion) = mpsc::channel();
+        requests.send((text.to_owned(), cursor, reply)).map_err(std::io::Error::other)?;
+        let (start, mut names) = completion.recv().map_err(std::io::Error::other)?;
+        if let [name] = &mut names[..]
+            && !name.ends_with(['.', '/'])
+        {
+            name.push(' ');
+        }
+        Ok((start, names.into_iter().map(pair).collect()))
+    }
+}
+
+/// A name from the catalog, or a paste, may have characters that would control the terminal.
+impl Highlighter for Helper {
+    fn highlight<'l>(&self, text: &'l str, _: usize) -> Cow<'l, str> {
+        printable(text)
+    }
+
+    fn highlight_char(&self, text: &str, _: usize, _: CmdKind) -> bool {
+        printable(text) != text
+    }
+}
+
+impl rustyline::hint::Hinter for Helper {
+    type Hint = String;
+}
+
+impl rustyline::validate::Validator for Helper {}
+
+impl rustyline::Helper for Helper {}

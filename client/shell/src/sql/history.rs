@@ -1,4 +1,4 @@
-//! Earlier entries. Their file has a JSON string on each line, and only its owner can read it.
+//! The file of earlier entries. It has a JSON string on each line, and only its owner can read it.
 
 use crate::print::report;
 use std::fs::{self, File};
@@ -7,34 +7,33 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::PathBuf;
 
 /// A file with twice as many entries is cut to this number.
-const KEPT_ENTRIES: usize = 1000;
+pub(super) const KEPT_ENTRIES: usize = 1000;
 
-pub(super) struct History {
-    pub(super) entries: Vec<String>,
+pub(super) struct HistoryFile {
     path: Option<PathBuf>,
 }
 
-impl History {
-    pub(super) fn load() -> History {
+impl HistoryFile {
+    pub(super) fn new() -> HistoryFile {
         let path = std::env::var_os("PHANTOMDB_SQL_HISTORY").map(PathBuf::from);
-        let path = path.or_else(|| Some(std::env::home_dir()?.join(".phantomdb_history")));
-        let text = path.as_ref().and_then(|path| fs::read_to_string(path).ok()).unwrap_or_default();
+        HistoryFile { path: path.or_else(|| Some(std::env::home_dir()?.join(".phantomdb_history"))) }
+    }
+
+    pub(super) fn load(&self) -> Vec<String> {
+        let Some(path) = &self.path else { return vec![] };
+        let text = fs::read_to_string(path).unwrap_or_default();
         let mut entries: Vec<String> =
             text.lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
-        if let Some(path) = path.as_ref().filter(|_| entries.len() > 2 * KEPT_ENTRIES) {
+        if entries.len() > 2 * KEPT_ENTRIES {
             entries.drain(..entries.len() - KEPT_ENTRIES);
             // The next entry reports a file that cannot be written.
             let _ = fs::write(path, String::from_iter(entries.iter().map(|entry| line(entry))));
         }
-        History { entries, path }
+        entries
     }
 
     /// An entry that begins with a space or may contain a secret stays out of the file.
-    pub(super) fn add(&mut self, entry: &str) {
-        if entry.is_empty() || self.entries.last().is_some_and(|last| last == entry) {
-            return;
-        }
-        self.entries.push(entry.to_owned());
+    pub(super) fn append(&mut self, entry: &str) {
         let is_secret = entry.starts_with(' ')
             || entry.split_once("://").is_some_and(|(_, url)| url.contains('@'))
             || ["password", "passphrase", "secret"].iter().any(|word| entry.to_lowercase().contains(word));

@@ -168,7 +168,7 @@ impl<'s, 'c> Session<'s, 'c> {
 
     fn interact(&mut self) -> Result<Exit> {
         self.inform(&format!("{} Type \\? for help.", self.connection_info()))?;
-        let mut terminal = Source::terminal();
+        let mut terminal = Source::terminal()?;
         loop {
             let flow = self.read(&mut terminal);
             terminal.discard_pending();
@@ -240,7 +240,12 @@ impl<'s, 'c> Session<'s, 'c> {
         let mut complete = |text: &str, cursor: usize| {
             complete(&mut self.connection, &String::from_utf8_lossy(&splitter.text), text, cursor)
         };
-        source.read_line(line, &prompt, Some(&mut complete))
+        let has_line = source.read_line(line, &prompt, Some(&mut complete))?;
+        // With TERM=dumb the editor reads no keys, and Ctrl-C arrives as a signal.
+        if source.is_terminal() {
+            self.connection.check_interrupt()?;
+        }
+        Ok(has_line)
     }
 
     fn run_line(&mut self, mut line: &[u8], splitter: &mut Splitter, source: &mut Source) -> Flow {

@@ -29,8 +29,9 @@ impl Source {
         Source { reader: Reader::Stdin, path: None, line: 0 }
     }
 
-    pub(super) fn terminal() -> Source {
-        Source { reader: Reader::Terminal(Editor::new(), VecDeque::new()), path: None, line: 0 }
+    pub(super) fn terminal() -> Result<Source> {
+        let editor = Editor::new().map_err(Error::input)?;
+        Ok(Source { reader: Reader::Terminal(editor, VecDeque::new()), path: None, line: 0 })
     }
 
     pub(super) fn open(path: &Path) -> Result<Source> {
@@ -107,7 +108,7 @@ impl Source {
 
     pub(super) fn remember(&mut self, entry: &[u8]) {
         if let Reader::Terminal(editor, _) = &mut self.reader {
-            editor.history.add(String::from_utf8_lossy(entry).trim_end());
+            editor.remember(String::from_utf8_lossy(entry).trim_end());
         }
     }
 
