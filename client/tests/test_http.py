@@ -79,6 +79,9 @@ class Http(Case):
         path = self.upload("t.parquet", sound[:7] + b"\xfe\xff\xff\xff\x0f" + sound[8:])
         self.assertIn("needs more memory", json.load(self.call(f"{path}/preview", {}, 422))["error"]["message"])
         self.assertIn("needs more memory", json.load(self.call(f"{path}/import", {}))["message"])
+        # This footer declares 2^31 - 1 children of the schema's root.
+        self.call(path, b"PAR1\x15\x02\x19\x1c\x48\x01a\x15\xfe\xff\xff\xff\x0f\0\0\x0f\0\0\0PAR1", 204, "PUT")
+        self.assertIn("is damaged", json.load(self.call(f"{path}/preview", {}, 422))["error"]["message"])
         self.assertEqual(self.tables(), "")
         self.call(path, sound, 204, "PUT")
         self.assertEqual(json.load(self.call(f"{path}/import", {}))["rows"], 5)

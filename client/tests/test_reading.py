@@ -45,6 +45,7 @@ QUESTIONS = [
     ("Sales\nn\n1\n2", "--skip=1", "n bigint: 1 / 2"),
     ('a\tb\n"x\t1\ny\t2', "--quote=none", 'a text, b bigint: "x|1 / y|2'),
     ("a\nGyőr".encode("cp1250"), "--encoding=cp1250", "a text: Győr"),
+    ("a\nMüller".encode("mac_roman"), "--encoding=macintosh", "a text: Müller"),
     ("a\nЖук".encode("cp1251"), "--encoding=cp1251", "a text: Жук"),
     ('{"page":1,"data":[{"a":1}],"next":null}', "--records=data", "a bigint: 1"),
 ]
@@ -62,8 +63,8 @@ REFUSALS = [
     (gzip.compress(CLEAN.encode())[:-4], "unexpected end"),
     ((SAMPLES / "orders.parquet").read_bytes()[:-1], "truncated"),
     # These footers declare 2^31 - 1 children of the schema's root, and as many row groups.
-    (b"PAR1\x15\x02\x19\x1c\x48\x01a\x15\xfe\xff\xff\xff\x0f\0\0\x0f\0\0\0PAR1", "footer is damaged"),
-    (b"PAR1\x15\x02\x19\x1c\x48\x01a\0\x29\xfc\xff\xff\xff\xff\x07\0\x10\0\0\0PAR1", "footer is damaged"),
+    (b"PAR1\x15\x02\x19\x1c\x48\x01a\x15\xfe\xff\xff\xff\x0f\0\0\x0f\0\0\0PAR1", "not readable as Parquet"),
+    (b"PAR1\x15\x02\x19\x1c\x48\x01a\0\x29\xfc\xff\xff\xff\xff\x07\0\x10\0\0\0PAR1", "not readable as Parquet"),
     ((SAMPLES / "orders.xlsx").read_bytes()[:2000], "not a readable .xlsx"),
 ]
 

@@ -2,14 +2,13 @@
 //!
 //! The `file` of an `input` is decompressed, and decoded as `text`. `delimited`, `json`, `parquet` and `xlsx` each produce a `record` at a time.
 //! Those of CSV files and sheets pass through `grid`, which finds the table by the rules of `header`. A `pass` matches the fields of
-//! all files by name, and hands the rows to its caller. `archive` opens the ZIP file of a workbook, and `footer` checks
-//! the end of a Parquet file. A server reads these two formats in a `child` process.
+//! all files by name, and hands the rows to its caller. `archive` opens the ZIP file of a workbook.
+//! A server reads workbooks and Parquet files in a `child` process.
 
 mod archive;
 mod child;
 mod delimited;
 mod file;
-mod footer;
 mod grid;
 mod header;
 mod input;

@@ -2,7 +2,7 @@
 
 use super::child::Isolation;
 use super::record::{Kind, MAX_ROW_BYTES, Record, too_long};
-use super::{Input, Pass, footer};
+use super::{Input, Pass};
 use crate::export::{TYPE_KEY, push_json_string};
 use crate::value::{date, number};
 use crate::{Error, Result};
@@ -74,11 +74,6 @@ fn read_footer(input: &Input) -> Result<ArrowReaderMetadata> {
     let length = u32::from_le_bytes(length) as usize;
     if length > MAX_FOOTER_BYTES {
         return Err(unreadable(format!("its footer exceeds the limit of {} MiB", MAX_FOOTER_BYTES >> 20)));
-    }
-    let mut bytes = vec![0; length];
-    file.read_exact_at(&mut bytes, input.size.saturating_sub(8 + length as u64)).map_err(unreadable)?;
-    if !footer::holds_its_counts(&bytes) {
-        return Err(unreadable("its footer is damaged"));
     }
     let parse = move || {
         let stored = ParquetMetaDataReader::new().parse_and_finish(&file).map_err(unreadable)?;

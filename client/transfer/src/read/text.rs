@@ -64,6 +64,7 @@ fn judge(sample: &[u8]) -> Guess {
     if encoding.is_single_byte() && lines.any(|line| !line.is_empty() && str::from_utf8(line).is_ok()) {
         return Guess::Unicode(UTF_8);
     }
+    // For a short text the detector falls back on windows-1252, which would turn Győr into Gyõr.
     let is_western = encoding == WINDOWS_1252
         && sample.windows(3).all(|bytes| bytes.iter().any(u8::is_ascii))
         // These are common letters in Central European and Turkish code pages.
