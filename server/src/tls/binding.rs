@@ -1,96 +1,65 @@
 //! Channel binding of a login over TLS: the certificate's hash, `tls-server-end-point` of RFC 5929, 4.1. The hash function is
 //! the one of the certificate's signature, or SHA-256 where that would be MD5 or SHA-1.
 
+use bcder::Tag;
 use ring::digest::{Algorithm, SHA256, SHA384, SHA512, digest};
+use x509_certificate::X509Certificate;
+use x509_certificate::rfc5280::{AlgorithmIdentifier, Certificate};
 
-const SEQUENCE: u8 = 0x30;
-const OBJECT_IDENTIFIER: u8 = 0x06;
-/// `[0]`, explicitly tagged: the hash function among the parameters of RSASSA-PSS.
-const FIRST_PARAMETER: u8 = 0xa0;
-
-/// RSASSA-PSS, which names its hash function in its parameters; without any it is SHA-1.
-const RSASSA_PSS: &[u8] = b"\x2a\x86\x48\x86\xf7\x0d\x01\x01\x0a";
-
-/// Object identifiers (DER) of signature algorithms and of hash functions themselves.
-const HASHES: [(&[u8], &Algorithm); 13] = [
-    (b"\x2a\x86\x48\x86\xf7\x0d\x01\x01\x04", &SHA256), // md5WithRSAEncryption
-    (b"\x2a\x86\x48\x86\xf7\x0d\x01\x01\x05", &SHA256), // sha1WithRSAEncryption
-    (b"\x2a\x86\x48\x86\xf7\x0d\x01\x01\x0b", &SHA256), // sha256WithRSAEncryption
-    (b"\x2a\x86\x48\x86\xf7\x0d\x01\x01\x0c", &SHA384), // sha384WithRSAEncryption
-    (b"\x2a\x86\x48\x86\xf7\x0d\x01\x01\x0d", &SHA512), // sha512WithRSAEncryption
-    (b"\x2a\x86\x48\xce\x3d\x04\x01", &SHA256),         // ecdsa-with-SHA1
-    (b"\x2a\x86\x48\xce\x3d\x04\x03\x02", &SHA256),     // ecdsa-with-SHA256
-    (b"\x2a\x86\x48\xce\x3d\x04\x03\x03", &SHA384),     // ecdsa-with-SHA384
-    (b"\x2a\x86\x48\xce\x3d\x04\x03\x04", &SHA512),     // ecdsa-with-SHA512
-    (b"\x2b\x0e\x03\x02\x1a", &SHA256),                 // SHA-1
-    (b"\x60\x86\x48\x01\x65\x03\x04\x02\x01", &SHA256), // SHA-256
-    (b"\x60\x86\x48\x01\x65\x03\x04\x02\x02", &SHA384), // SHA-384
-    (b"\x60\x86\x48\x01\x65\x03\x04\x02\x03", &SHA512), // SHA-512
-];
-
-/// The hash of a certificate (DER). `None`: its signature has no hash function of its own, as Ed25519, and there is
-/// nothing that a login could be bound to.
+/// Returns the hash of a certificate in DER. A signature without a hash function, such as Ed25519, gives nothing to bind to.
 pub(crate) fn certificate_hash(certificate: &[u8]) -> Option<Vec<u8>> {
-    let algorithm = hash_function(certificate)?;
-    Some(digest(algorithm, certificate).as_ref().to_vec())
+    let parsed = Certificate::from(X509Certificate::from_der(certificate).ok()?);
+    Some(digest(hash_function(parsed.signature_algorithm)?, certificate).as_ref().to_vec())
 }
 
-fn hash_function(certificate: &[u8]) -> Option<&'static Algorithm> {
-    let (whole, _) = element(certificate, SEQUENCE)?;
-    let (_to_be_signed, rest) = element(whole, SEQUENCE)?;
-    let (signature, _) = element(rest, SEQUENCE)?;
-    let (name, parameters) = element(signature, OBJECT_IDENTIFIER)?;
-    if name != RSASSA_PSS {
-        return known(name);
-    }
-    let named = element(parameters, SEQUENCE).and_then(|(all, _)| element(all, FIRST_PARAMETER));
-    let Some((hash, _)) = named else { return Some(&SHA256) };
-    let (hash, _) = element(hash, SEQUENCE)?;
-    known(element(hash, OBJECT_IDENTIFIER)?.0)
-}
-
-fn known(name: &[u8]) -> Option<&'static Algorithm> {
-    HASHES.iter().find(|(known, _)| *known == name).map(|(_, algorithm)| *algorithm)
-}
-
-/// The content of the element that comes first, if it has that tag, and what follows it.
-fn element(bytes: &[u8], tag: u8) -> Option<(&[u8], &[u8])> {
-    let (&[found, length], mut rest) = bytes.split_first_chunk::<2>()?;
-    let mut length = usize::from(length);
-    if length >= 0x80 {
-        let (digits, after) = rest.split_at_checked(length - 0x80)?;
-        if digits.len() > 4 {
-            return None;
+/// Takes the identifier of a signature algorithm, or of a hash function itself.
+fn hash_function(identifier: AlgorithmIdentifier) -> Option<&'static Algorithm> {
+    // Each arm lists the signatures with RSA, then those with ECDSA, then the hash functions.
+    match identifier.algorithm.to_string().as_str() {
+        // MD5 and SHA-1
+        "1.2.840.113549.1.1.4" | "1.2.840.113549.1.1.5" | "1.2.840.10045.4.1" | "1.3.14.3.2.26" => {
+            Some(&SHA256)
         }
-        length = digits.iter().fold(0, |sum, digit| sum << 8 | usize::from(*digit));
-        rest = after;
+        "1.2.840.113549.1.1.11" | "1.2.840.10045.4.3.2" | "2.16.840.1.101.3.4.2.1" => Some(&SHA256),
+        "1.2.840.113549.1.1.12" | "1.2.840.10045.4.3.3" | "2.16.840.1.101.3.4.2.2" => Some(&SHA384),
+        "1.2.840.113549.1.1.13" | "1.2.840.10045.4.3.4" | "2.16.840.1.101.3.4.2.3" => Some(&SHA512),
+        // RSASSA-PSS names its hash function in its first parameter, whose default is SHA-1.
+        "1.2.840.113549.1.1.10" => {
+            let named = identifier.parameters?.decode_partial(|parameters| {
+                parameters.take_sequence(|fields| {
+                    let hash = fields.take_opt_constructed_if(Tag::CTX_0, AlgorithmIdentifier::take_from)?;
+                    fields.skip_all().map(|()| hash)
+                })
+            });
+            match named.ok()? {
+                None => Some(&SHA256),
+                Some(hash) if hash.algorithm == identifier.algorithm => None,
+                Some(hash) => hash_function(hash),
+            }
+        }
+        _ => None,
     }
-    let content = rest.split_at_checked(length)?;
-    (found == tag).then_some(content)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    /// A certificate as far as it is read here: something long, then the signature's algorithm.
-    fn signed_by(algorithm: &[u8]) -> Vec<u8> {
-        let sequence = |content: &[u8]| {
-            let length = u16::try_from(content.len()).unwrap().to_be_bytes();
-            [&[SEQUENCE, 0x82], &length[..], content].concat()
-        };
-        sequence(&[sequence(&[7; 300]), sequence(algorithm), vec![3, 1, 0]].concat())
-    }
+    use bcder::Mode;
 
     #[test]
     fn the_signature_names_the_hash_function() {
-        let bits = |algorithm: &[u8]| certificate_hash(&signed_by(algorithm)).map(|hash| hash.len() * 8);
+        let bits = |content: &[u8]| {
+            let sequence = [&[0x30, content.len() as u8], content].concat();
+            let identifier = Mode::Der.decode(&sequence[..], AlgorithmIdentifier::take_from).unwrap();
+            hash_function(identifier).map(|hash| hash.output_len() * 8)
+        };
         assert_eq!(bits(b"\x06\x08\x2a\x86\x48\xce\x3d\x04\x03\x02"), Some(256));
         assert_eq!(bits(b"\x06\x08\x2a\x86\x48\xce\x3d\x04\x03\x03"), Some(384));
         assert_eq!(bits(b"\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x01\x0d\x05\x00"), Some(512));
         assert_eq!(bits(b"\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x01\x05\x05\x00"), Some(256), "not SHA-1");
         let pss = b"\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x01\x0a";
-        let sha384 = b"\x30\x0f\xa0\x0d\x30\x0b\x06\x09\x60\x86\x48\x01\x65\x03\x04\x02\x02";
+        let sha384 =
+            b"\x30\x14\xa0\x0d\x30\x0b\x06\x09\x60\x86\x48\x01\x65\x03\x04\x02\x02\xa2\x03\x02\x01\x30";
         assert_eq!(bits(&[&pss[..], sha384].concat()), Some(384));
         assert_eq!(bits(&[&pss[..], b"\x30\x00"].concat()), Some(256));
         assert_eq!(bits(b"\x06\x03\x2b\x65\x70"), None, "Ed25519");
