@@ -11,7 +11,8 @@ use super::{encode, md5};
 use crate::access::{Method, TooManyWaiters};
 use crate::proxy::client_connection::ClientConnection;
 use crate::role::Services;
-use pgwire::messages::startup::Authentication as Request;
+use pgwire::messages::Message;
+use pgwire::messages::startup::{Authentication as Request, SASLInitialResponse};
 use sql::catalog::is_md5_hash;
 use sql::session::run::Login;
 use sql::settings::ErrorLevel;
@@ -122,7 +123,7 @@ async fn scram(
     if !plus && mechanism != PLAIN {
         return Ok(Err(malformed("client selected an invalid SASL authentication mechanism")));
     }
-    let exchange = match Exchange::begin(verifier, client_first, plus, &binding) {
+    let exchange = match Exchange::begin(verifier, &client_first, plus, &binding) {
         Ok(exchange) => exchange,
         Err(failure) => return Ok(Err(error(failure, &startup.user))),
     };
@@ -162,12 +163,12 @@ pub(super) fn gone() -> io::Error {
     io::Error::new(io::ErrorKind::UnexpectedEof, "connection lost during authentication")
 }
 
-pub(super) fn sasl_initial(body: &[u8]) -> Option<(&str, &str)> {
-    let end = body.iter().position(|b| *b == 0)?;
-    let mechanism = std::str::from_utf8(&body[..end]).ok()?;
-    let (length, data) = body[end + 1..].split_at_checked(4)?;
-    let length = u32::from_be_bytes(length.try_into().ok()?) as usize;
-    (length == data.len()).then_some((mechanism, std::str::from_utf8(data).ok()?))
+/// Returns the mechanism and the first message from the body of a SASLInitialResponse.
+pub(super) fn sasl_initial(body: &[u8]) -> Option<(String, String)> {
+    let mut rest = body.into();
+    let message = SASLInitialResponse::decode_body(&mut rest, body.len() + 4, &Default::default()).ok()?;
+    let text = String::from_utf8(message.data?.into()).ok()?;
+    rest.is_empty().then_some((message.auth_method, text))
 }
 
 /// The next message, which must be a password message; `None`: the client left.

@@ -40,8 +40,8 @@ impl SignOn<'_> {
 
     async fn bearer(&self, client: &mut ClientConnection, issuer: &Issuer) -> io::Result<Outcome> {
         let first = ask(client, &Request::SASL(vec![OAUTHBEARER.to_owned()])).await?;
-        let message = sasl_initial(&first).filter(|(mechanism, _)| *mechanism == OAUTHBEARER);
-        let outcome = match message.and_then(|(_, message)| bearer_token(message)) {
+        let message = sasl_initial(&first).filter(|(mechanism, _)| mechanism == OAUTHBEARER);
+        let outcome = match message.as_ref().and_then(|(_, message)| bearer_token(message)) {
             None => return Ok(Err(malformed("malformed OAUTHBEARER message").into())),
             Some("") => Err(Rejection::because(self.error.clone(), "the client has asked for the issuer")),
             Some(token) => self.verify(client.handshake.origin.source(), token).await,
