@@ -123,11 +123,12 @@ impl Wire {
 
     /// Returns the next message. A fatal error of the server is returned as an error.
     pub async fn receive(&mut self) -> Result<Message> {
-        poll_fn(|cx| {
-            let _ = self.poll_send(cx);
-            self.poll_receive(cx)
-        })
-        .await
+        unless_fatal(self.receive_any().await?)
+    }
+
+    /// Returns the next message, even a fatal error. A call that is dropped loses nothing.
+    pub async fn receive_any(&mut self) -> Result<Message> {
+        poll_fn(|cx| self.poll_exchange(cx)).await
     }
 
     pub async fn query(&mut self, sql: &str) -> Result<Rows> {
@@ -154,6 +155,11 @@ impl Wire {
     }
 
     /// After a failed write, the reason is left to be read.
+    fn poll_exchange(&mut self, cx: &mut Context<'_>) -> Poll<Result<Message>> {
+        let _ = self.poll_send(cx);
+        self.poll_receive(cx)
+    }
+
     fn poll_send(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         while !self.output.is_empty() {
             match ready!(Pin::new(&mut self.stream).poll_write(cx, &self.output))? {
@@ -197,16 +203,16 @@ impl Wire {
                     self.parameters.insert(name.to_owned(), value.to_owned());
                 }
             }
-            Some(Message::ErrorResponse(body)) => {
-                let error = Error::from_fields(body.fields());
-                if error.cause == Cause::Connection {
-                    return Err(error);
-                }
-            }
             _ => {}
         }
         Ok(message)
     }
+}
+
+fn unless_fatal(message: Message) -> Result<Message> {
+    let Message::ErrorResponse(body) = &message else { return Ok(message) };
+    let error = Error::from_fields(body.fields());
+    if error.cause == Cause::Connection { Err(error) } else { Ok(message) }
 }
 
 impl Drop for Wire {
@@ -267,13 +273,7 @@ impl Connection {
     }
 
     pub fn receive(&mut self) -> Result<Message> {
-        if let Some(message) = self.wire.buffered()? {
-            return Ok(message);
-        }
-        self.wait(|wire, cx| {
-            let _ = wire.poll_send(cx);
-            wire.poll_receive(cx)
-        })
+        unless_fatal(self.wire.buffered()?.map_or_else(|| self.wait(Wire::poll_exchange), Ok)?)
     }
 
     /// Sends a part of the data of COPY. It fails if the server has given up, whose ReadyForQuery is then still to be read.

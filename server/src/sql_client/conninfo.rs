@@ -69,16 +69,8 @@ fn host_and_port(address: &str) -> Result<(&str, &str), &'static str> {
 
 /// A percent sign without two hexadecimal digits stands for itself.
 fn percent_decode(text: &str) -> Result<String, &'static str> {
-    let mut parts = text.split('%');
-    let mut bytes = parts.next().unwrap_or_default().as_bytes().to_vec();
-    for part in parts {
-        let escape = part.split_at_checked(2).filter(|(digits, _)| !digits.starts_with('+'));
-        let escape = escape.and_then(|(digits, rest)| Some((u8::from_str_radix(digits, 16).ok()?, rest)));
-        let (byte, rest) = escape.unwrap_or((b'%', part));
-        bytes.push(byte);
-        bytes.extend_from_slice(rest.as_bytes());
-    }
-    String::from_utf8(bytes).map_err(|_| "the URL is not UTF-8")
+    let decoded = percent_encoding::percent_decode_str(text).decode_utf8();
+    decoded.map(Into::into).map_err(|_| "the URL is not UTF-8")
 }
 
 fn parse_pairs(mut text: &str) -> Result<Keywords, String> {

@@ -1,9 +1,9 @@
-//! The client side of the wire protocol, over a pipe. Dropping a connection cancels its statement and rolls back its transaction.
+//! A request's session, which speaks the wire protocol over a pipe.
+//! Dropping a connection cancels its statement and rolls back its transaction.
 
 use super::event::{Diagnostic, Event, Transaction};
 use super::scram::{self, Exchange, Secret};
 use super::{ApiError, dry_run};
-use crate::pgwire::pipe::Pipe;
 use crate::pgwire::sign_on::OAUTHBEARER;
 use crate::pgwire::{Listener, PREVIEW_PORTAL, md5};
 use crate::proxy::tunnel::Origin;
@@ -19,10 +19,10 @@ use std::io;
 use std::sync::Arc;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio_postgres::fallible_iterator::FallibleIterator;
+use transfer::Wire;
 
 /// How soon a running statement notices that its connection was dropped.
 const CONNECTION_CHECK_INTERVAL: &str = "250ms";
-const READ_BYTES: usize = 16 << 10;
 
 #[derive(Clone)]
 pub(super) struct Credentials {
@@ -70,9 +70,9 @@ enum State {
 }
 
 pub(super) struct Connection {
-    pipe: Pipe,
-    input: BytesMut,
-    output: BytesMut,
+    pub(super) wire: Wire,
+    /// The server takes the pipe for open as long as this exists.
+    pub(super) end: Arc<()>,
     state: State,
     /// This is set from the start of a query with a row limit until its portal is gone.
     preview: Option<Preview>,
@@ -98,7 +98,6 @@ impl Connection {
         credentials: &Credentials,
         application: &str,
     ) -> Result<(Connection, Secret), ApiError> {
-        let mut output = BytesMut::new();
         let parameters = [
             ("user", credentials.user.as_str()),
             ("database", &credentials.database),
@@ -106,13 +105,13 @@ impl Connection {
             ("client_encoding", "UTF8"),
             ("client_connection_check_interval", CONNECTION_CHECK_INTERVAL),
         ];
-        frontend::startup_message(parameters, &mut output).map_err(ApiError::bad_request)?;
-        let (pipe, state) = (listener.connect(origin), State::Ready(Transaction::Idle));
+        let (stream, end) = listener.connect(origin).into_parts();
+        let mut wire = Wire::new(Box::new(stream));
+        frontend::startup_message(parameters, &mut wire.output).map_err(ApiError::bad_request)?;
         let mut connection = Connection {
-            pipe,
-            input: BytesMut::new(),
-            output,
-            state,
+            wire,
+            end,
+            state: State::Ready(Transaction::Idle),
             preview: None,
             is_dry_run: false,
             awaits_setup: false,
@@ -130,17 +129,19 @@ impl Connection {
         loop {
             match self.receive().await? {
                 Message::AuthenticationCleartextPassword => {
-                    frontend::password_message(cleartext(secret)?.as_bytes(), &mut self.output)
+                    frontend::password_message(cleartext(secret)?.as_bytes(), &mut self.wire.output)
                         .map_err(ApiError::bad_request)?;
                     proven = secret.clone();
                 }
                 Message::AuthenticationSasl(body) if body.mechanisms().next()? == Some(OAUTHBEARER) => {
                     let first = format!("n,,\x01auth=Bearer {}\x01\x01", cleartext(secret)?);
-                    frontend::sasl_initial_response(OAUTHBEARER, first.as_bytes(), &mut self.output)?;
+                    frontend::sasl_initial_response(OAUTHBEARER, first.as_bytes(), &mut self.wire.output)?;
                     proven = secret.clone();
                 }
                 // The token is rejected, and the error follows this acknowledgement.
-                Message::AuthenticationSaslContinue(_) => frontend::sasl_response(b"\x01", &mut self.output)?,
+                Message::AuthenticationSaslContinue(_) => {
+                    frontend::sasl_response(b"\x01", &mut self.wire.output)?
+                }
                 Message::AuthenticationSasl(_) => proven = self.scram(secret.clone()).await?,
                 Message::AuthenticationMd5Password(body) => proven = self.md5(secret, user, body.salt())?,
                 Message::BackendKeyData(body) => {
@@ -163,7 +164,7 @@ impl Connection {
                 return Err(ApiError::unauthorized("a password is required"));
             }
         };
-        frontend::password_message(md5::response(&hash, salt).as_bytes(), &mut self.output)?;
+        frontend::password_message(md5::response(&hash, salt).as_bytes(), &mut self.wire.output)?;
         Ok(Secret::Md5Hash(hash))
     }
 
@@ -172,7 +173,7 @@ impl Connection {
         frontend::sasl_initial_response(
             scram::MECHANISM,
             exchange.client_first().as_bytes(),
-            &mut self.output,
+            &mut self.wire.output,
         )?;
         let server_first = match self.receive().await? {
             Message::AuthenticationSaslContinue(body) => String::from_utf8_lossy(body.data()).into_owned(),
@@ -183,17 +184,11 @@ impl Connection {
         };
         let proof = tokio::task::spawn_blocking(move || exchange.client_final(&secret, &server_first));
         let (message, proven) = proof.await.map_err(ApiError::internal)?.map_err(ApiError::unauthorized)?;
-        frontend::sasl_response(message.as_bytes(), &mut self.output)?;
+        frontend::sasl_response(message.as_bytes(), &mut self.wire.output)?;
         Ok(proven)
     }
 
-    /// Hands over a connection that has run no query. See [`Pipe::into_parts`] for the second part.
-    pub(super) fn into_wire(self) -> (transfer::Wire, Arc<()>) {
-        let (stream, end) = self.pipe.into_parts();
-        (transfer::Wire::new(Box::new(stream)), end)
-    }
-
-    /// `None` while a query runs.
+    /// Returns `None` while a query runs.
     pub(super) fn transaction(&self) -> Option<Transaction> {
         match self.state {
             State::Running(_) => None,
@@ -218,7 +213,7 @@ impl Connection {
         let protocol = encode(query, portal, &mut messages).map_err(ApiError::bad_request)?;
         self.preview = preview;
         self.is_dry_run |= query.dry_run;
-        self.output.unsplit(messages);
+        self.wire.output.unsplit(messages);
         self.state = State::Running(protocol);
         Ok(())
     }
@@ -255,10 +250,13 @@ impl Connection {
             match message {
                 Message::CommandComplete(_) if self.awaits_setup => self.awaits_setup = false,
                 Message::CopyInResponse(_) => {
-                    frontend::copy_fail("the HTTP API does not support COPY FROM STDIN", &mut self.output)?;
+                    frontend::copy_fail(
+                        "the HTTP API does not support COPY FROM STDIN",
+                        &mut self.wire.output,
+                    )?;
                     // The server has ignored the first Sync, which arrived during COPY.
                     if protocol == Protocol::Extended {
-                        frontend::sync(&mut self.output);
+                        frontend::sync(&mut self.wire.output);
                     }
                 }
                 Message::ParameterStatus(body)
@@ -278,19 +276,7 @@ impl Connection {
     }
 
     async fn receive(&mut self) -> io::Result<Message> {
-        // A server that has closed the connection may have left its reason to be read.
-        if self.pipe.stream.write_all_buf(&mut self.output).await.is_err() {
-            self.output.clear();
-        }
-        loop {
-            if let Some(message) = Message::parse(&mut self.input)? {
-                return Ok(message);
-            }
-            self.input.reserve(READ_BYTES);
-            if self.pipe.stream.read_buf(&mut self.input).await? == 0 {
-                return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "the server closed the session"));
-            }
-        }
+        self.wire.receive_any().await.map_err(io::Error::other)
     }
 }
 

@@ -65,7 +65,7 @@ pub(super) async fn run(
             let _ = handle.block_on(key.cancel(&listener, request.origin.clone()));
         }
     };
-    let (wire, end) = session.into_wire();
+    let (wire, end) = (session.wire, session.end);
     let connection = Connection::new(wire, runtime.clone(), Box::new(cancel));
     let (interrupt, (sender, chunks)) = (connection.interrupt.clone(), mpsc::channel(1));
     let task = runtime.spawn_blocking(move || {

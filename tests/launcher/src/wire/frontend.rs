@@ -1,83 +1,55 @@
-//! Messages to the server, each a function that returns its bytes.
+//! Each function returns the bytes of the message to the server that it is named after.
+//!
+//! Unlike those of `postgres-protocol`, they check nothing, so that a test can send a zero byte in a string or a count that wraps.
 
 use super::Target;
 
-/// Protocol 3.0.
-const PROTOCOL: i32 = 3 << 16;
-/// The code of a CancelRequest.
-const CANCEL: i32 = 80_877_102;
+const PROTOCOL_3_0: i32 = 3 << 16;
+const CANCEL_REQUEST: i32 = 80_877_102;
 
-/// A message: type byte, length, body.
+/// Frames any body with a type byte and a length.
 pub fn message(tag: u8, body: &[u8]) -> Vec<u8> {
-    let mut out = vec![tag];
-    out.extend(length_of(body));
-    out.extend_from_slice(body);
-    out
+    [&[tag], &packet(body)[..]].concat()
 }
 
-fn length_of(body: &[u8]) -> [u8; 4] {
-    i32::try_from(body.len() + 4).expect("test messages are below 2 GiB").to_be_bytes()
+fn packet(body: &[u8]) -> Vec<u8> {
+    let length = i32::try_from(body.len() + 4).expect("test messages are below 2 GiB");
+    [&length.to_be_bytes(), body].concat()
 }
 
-fn string(out: &mut Vec<u8>, text: &str) {
-    out.extend_from_slice(text.as_bytes());
-    out.push(0);
+fn string(text: &str) -> Vec<u8> {
+    [text.as_bytes(), &[0]].concat()
 }
 
-fn count(out: &mut Vec<u8>, length: usize) {
-    // More than 65,535 wraps: some tests lie about counts on purpose.
-    out.extend_from_slice(&(length as u16).to_be_bytes());
+fn list<T, B: IntoIterator<Item = u8>>(items: &[T], encode: impl Fn(&T) -> B) -> Vec<u8> {
+    (items.len() as u16).to_be_bytes().into_iter().chain(items.iter().flat_map(encode)).collect()
 }
 
-/// StartupMessage.
 pub fn startup(target: &Target) -> Vec<u8> {
-    let mut body = PROTOCOL.to_be_bytes().to_vec();
-    let options = (!target.options.is_empty()).then_some(("options", &target.options));
-    for (name, value) in [("user", &target.user), ("database", &target.database)].into_iter().chain(options) {
-        string(&mut body, name);
-        string(&mut body, value);
-    }
-    body.push(0);
-    let mut out = length_of(&body).to_vec();
-    out.extend(body);
-    out
+    let options = (!target.options.is_empty()).then_some(["options", &target.options]);
+    let texts =
+        ["user", &target.user, "database", &target.database].into_iter().chain(options.into_iter().flatten());
+    packet(&Vec::from_iter(PROTOCOL_3_0.to_be_bytes().into_iter().chain(texts.flat_map(string)).chain([0])))
 }
 
-/// CancelRequest, sent on a connection of its own.
+/// A CancelRequest is sent on a connection of its own.
 pub fn cancel(pid: i32, secret: i32) -> Vec<u8> {
-    let mut body = CANCEL.to_be_bytes().to_vec();
-    body.extend(pid.to_be_bytes());
-    body.extend(secret.to_be_bytes());
-    let mut out = length_of(&body).to_vec();
-    out.extend(body);
-    out
+    packet([CANCEL_REQUEST, pid, secret].map(i32::to_be_bytes).as_flattened())
 }
 
-/// PasswordMessage.
 pub fn password(password: &str) -> Vec<u8> {
-    let mut body = Vec::new();
-    string(&mut body, password);
-    message(b'p', &body)
+    message(b'p', &string(password))
 }
 
-/// Query.
 pub fn query(sql: &str) -> Vec<u8> {
-    let mut body = Vec::new();
-    string(&mut body, sql);
-    message(b'Q', &body)
+    message(b'Q', &string(sql))
 }
 
-/// Parse.
 pub fn parse(name: &str, sql: &str, types: &[u32]) -> Vec<u8> {
-    let mut body = Vec::new();
-    string(&mut body, name);
-    string(&mut body, sql);
-    count(&mut body, types.len());
-    types.iter().for_each(|oid| body.extend(oid.to_be_bytes()));
-    message(b'P', &body)
+    message(b'P', &[string(name), string(sql), list(types, |oid| oid.to_be_bytes())].concat())
 }
 
-/// Bind; values are text unless `formats` says otherwise.
+/// The values are text unless `formats` says otherwise.
 pub fn bind(
     portal: &str,
     statement: &str,
@@ -85,78 +57,49 @@ pub fn bind(
     values: &[Option<&str>],
     results: &[i16],
 ) -> Vec<u8> {
-    let mut body = Vec::new();
-    string(&mut body, portal);
-    string(&mut body, statement);
-    count(&mut body, formats.len());
-    formats.iter().for_each(|format| body.extend(format.to_be_bytes()));
-    count(&mut body, values.len());
-    for value in values {
-        match value {
-            None => body.extend((-1i32).to_be_bytes()),
-            Some(text) => {
-                body.extend(i32::try_from(text.len()).expect("short test values").to_be_bytes());
-                body.extend_from_slice(text.as_bytes());
-            }
-        }
-    }
-    count(&mut body, results.len());
-    results.iter().for_each(|format| body.extend(format.to_be_bytes()));
-    message(b'B', &body)
+    let [formats, results] = [formats, results].map(|codes| list(codes, |code| code.to_be_bytes()));
+    let values = list(values, |value| {
+        let length = value.map_or(-1, |text| text.len() as i32);
+        [&length.to_be_bytes(), value.unwrap_or_default().as_bytes()].concat()
+    });
+    message(b'B', &[string(portal), string(statement), formats, values, results].concat())
 }
 
-/// Describe a statement (`S`) or a portal (`P`).
+/// The kind is `S` for a statement and `P` for a portal.
 pub fn describe(kind: u8, name: &str) -> Vec<u8> {
-    named(b'D', kind, name)
+    message(b'D', &[vec![kind], string(name)].concat())
 }
 
-/// Close a statement (`S`) or a portal (`P`).
+/// The kind is `S` for a statement and `P` for a portal.
 pub fn close(kind: u8, name: &str) -> Vec<u8> {
-    named(b'C', kind, name)
+    message(b'C', &[vec![kind], string(name)].concat())
 }
 
-fn named(tag: u8, kind: u8, name: &str) -> Vec<u8> {
-    let mut body = vec![kind];
-    string(&mut body, name);
-    message(tag, &body)
-}
-
-/// Execute; 0 rows means all.
+/// A limit of 0 asks for all rows.
 pub fn execute(portal: &str, max_rows: i32) -> Vec<u8> {
-    let mut body = Vec::new();
-    string(&mut body, portal);
-    body.extend(max_rows.to_be_bytes());
-    message(b'E', &body)
+    message(b'E', &[&string(portal)[..], &max_rows.to_be_bytes()].concat())
 }
 
-/// Sync.
 pub fn sync() -> Vec<u8> {
     message(b'S', &[])
 }
 
-/// Flush.
 pub fn flush() -> Vec<u8> {
     message(b'H', &[])
 }
 
-/// Terminate.
 pub fn terminate() -> Vec<u8> {
     message(b'X', &[])
 }
 
-/// CopyData.
 pub fn copy_data(data: &[u8]) -> Vec<u8> {
     message(b'd', data)
 }
 
-/// CopyDone.
 pub fn copy_done() -> Vec<u8> {
     message(b'c', &[])
 }
 
-/// CopyFail.
 pub fn copy_fail(reason: &str) -> Vec<u8> {
-    let mut body = Vec::new();
-    string(&mut body, reason);
-    message(b'f', &body)
+    message(b'f', &string(reason))
 }

@@ -1,5 +1,7 @@
 //! Messages from the server. Each read checks its bounds: the bytes come from outside.
 
+use bytes::{Buf, TryGetError};
+use std::ffi::CStr;
 use std::fmt;
 
 use super::WireError;
@@ -60,7 +62,7 @@ impl std::error::Error for DbError {}
 impl Message {
     /// A big-endian i32 at `at`.
     pub fn i32_at(&self, at: usize) -> Result<i32, WireError> {
-        Cursor { bytes: &self.body, at }.i32()
+        Ok(self.body.get(at..).unwrap_or_default().try_get_i32()?)
     }
 
     /// BackendKeyData: process id and secret.
@@ -70,36 +72,36 @@ impl Message {
 
     /// ParameterStatus: name and value.
     pub fn parameter_status(&self) -> Result<(String, String), WireError> {
-        let mut cursor = Cursor::new(&self.body);
-        Ok((cursor.string()?, cursor.string()?))
+        let mut rest = &self.body[..];
+        Ok((string(&mut rest)?, string(&mut rest)?))
     }
 
     /// NotificationResponse's payload, which follows the sender's process id and the channel.
     pub fn notification_payload(&self) -> Result<String, WireError> {
-        let mut cursor = Cursor::new(&self.body);
-        cursor.i32()?;
-        cursor.string()?;
-        cursor.string()
+        let mut rest = &self.body[..];
+        rest.try_get_i32()?;
+        string(&mut rest)?;
+        string(&mut rest)
     }
 
     /// CommandComplete's tag.
     pub fn command_tag(&self) -> Result<String, WireError> {
-        Cursor::new(&self.body).string()
+        string(&mut &self.body[..])
     }
 
     /// RowDescription's columns.
     pub fn columns(&self) -> Result<Vec<Column>, WireError> {
-        let mut cursor = Cursor::new(&self.body);
-        let count = cursor.i16()?;
+        let mut rest = &self.body[..];
+        let count = rest.try_get_i16()?;
         (0..count)
             .map(|_| {
                 Ok(Column {
-                    name: cursor.string()?,
-                    origin: (cursor.i32()? as u32, cursor.i16()?),
-                    type_oid: cursor.i32()? as u32,
-                    type_len: cursor.i16()?,
-                    typmod: cursor.i32()?,
-                    format: cursor.i16()?,
+                    name: string(&mut rest)?,
+                    origin: (rest.try_get_u32()?, rest.try_get_i16()?),
+                    type_oid: rest.try_get_u32()?,
+                    type_len: rest.try_get_i16()?,
+                    typmod: rest.try_get_i32()?,
+                    format: rest.try_get_i16()?,
                 })
             })
             .collect()
@@ -107,12 +109,15 @@ impl Message {
 
     /// DataRow's values as bytes.
     pub fn row(&self) -> Result<Vec<Option<Vec<u8>>>, WireError> {
-        let mut cursor = Cursor::new(&self.body);
-        let count = cursor.i16()?;
+        let mut rest = &self.body[..];
+        let count = rest.try_get_i16()?;
         (0..count)
-            .map(|_| match cursor.i32()? {
+            .map(|_| match rest.try_get_i32()? {
                 -1 => Ok(None),
-                length => Ok(Some(cursor.take(length as u32 as usize)?.to_vec())),
+                length => {
+                    let value = rest.split_off(..length as u32 as usize);
+                    Ok(Some(value.ok_or_else(|| malformed("a value that ends early"))?.to_vec()))
+                }
             })
             .collect()
     }
@@ -125,50 +130,27 @@ impl Message {
 
     /// ErrorResponse or NoticeResponse.
     pub fn error(&self) -> Result<DbError, WireError> {
-        let mut cursor = Cursor::new(&self.body);
+        let mut rest = &self.body[..];
         let mut fields = Vec::new();
         loop {
-            match cursor.take(1)?[0] {
+            match rest.try_get_u8()? {
                 0 => return Ok(DbError { fields }),
-                code => fields.push((code, cursor.string()?)),
+                code => fields.push((code, string(&mut rest)?)),
             }
         }
     }
 }
 
-struct Cursor<'a> {
-    bytes: &'a [u8],
-    at: usize,
+fn string(rest: &mut &[u8]) -> Result<String, WireError> {
+    let text = CStr::from_bytes_until_nul(rest).map_err(|_| malformed("a string without end"))?;
+    *rest = &rest[text.count_bytes() + 1..];
+    // PostgreSQL cuts a character in half in some messages.
+    Ok(text.to_string_lossy().into_owned())
 }
 
-impl<'a> Cursor<'a> {
-    fn new(bytes: &'a [u8]) -> Cursor<'a> {
-        Cursor { bytes, at: 0 }
-    }
-
-    fn take(&mut self, length: usize) -> Result<&'a [u8], WireError> {
-        let end = self.at.checked_add(length).ok_or_else(|| malformed("a length beyond memory"))?;
-        let slice = self.bytes.get(self.at..end).ok_or_else(|| malformed("a message that ends early"))?;
-        self.at = end;
-        Ok(slice)
-    }
-
-    fn i16(&mut self) -> Result<i16, WireError> {
-        let bytes = self.take(2)?;
-        Ok(i16::from_be_bytes([bytes[0], bytes[1]]))
-    }
-
-    fn i32(&mut self) -> Result<i32, WireError> {
-        let bytes = self.take(4)?;
-        Ok(i32::from_be_bytes([bytes[0], bytes[1], bytes[2], bytes[3]]))
-    }
-
-    fn string(&mut self) -> Result<String, WireError> {
-        let rest = self.bytes.get(self.at..).unwrap_or_default();
-        let end = rest.iter().position(|byte| *byte == 0).ok_or_else(|| malformed("a string without end"))?;
-        self.at += end + 1;
-        // PostgreSQL cuts a character in half in some messages.
-        Ok(String::from_utf8_lossy(&rest[..end]).into_owned())
+impl From<TryGetError> for WireError {
+    fn from(_: TryGetError) -> WireError {
+        malformed("a message that ends early")
     }
 }
 

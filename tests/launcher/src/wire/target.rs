@@ -1,7 +1,8 @@
-//! Connection strings: `postgres://user[:password]@host[:port]/database`.
+//! The address and the login of a server, which `tokio-postgres` parses from a connection string.
 
 use std::str::FromStr;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use tokio_postgres::config::{Config, Host};
 
 /// Where to connect and as whom.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -48,30 +49,20 @@ impl FromStr for Target {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Target, String> {
-        let rest = text
-            .strip_prefix("postgres://")
-            .or_else(|| text.strip_prefix("postgresql://"))
-            .ok_or_else(|| format!("{text:?}: expected postgres://user@host:port/database"))?;
-        let rest = rest.split('?').next().unwrap_or(rest);
-        let (authority, database) = rest.split_once('/').unwrap_or((rest, ""));
-        let (login, address) = authority.rsplit_once('@').unwrap_or(("postgres", authority));
-        let (user, password) = match login.split_once(':') {
-            Some((user, password)) => (user, Some(password.to_owned())),
-            None => (login, None),
+        let config: Config = text.parse().map_err(|error| format!("{text:?}: {error:?}"))?;
+        let host = match config.get_hosts() {
+            [] => "127.0.0.1",
+            [Host::Tcp(name)] => name,
+            _ => return Err(format!("{text:?}: expected one host with a TCP port")),
         };
-        let (host, port) = match address.rsplit_once(':') {
-            Some((host, port)) => (host, port.parse().map_err(|_| format!("{text:?}: bad port {port:?}"))?),
-            None => (address, 5432),
-        };
-        let database = if database.is_empty() { user } else { database };
+        let user = config.get_user().unwrap_or("postgres");
         Ok(Target {
-            host: if host.is_empty() { "127.0.0.1".into() } else { host.into() },
-            port,
-            other_ports: vec![],
+            host: host.into(),
             user: user.into(),
-            password,
-            database: database.into(),
-            options: String::new(),
+            password: config.get_password().map(|bytes| String::from_utf8_lossy(bytes).into()),
+            database: config.get_dbname().unwrap_or(user).into(),
+            options: config.get_options().unwrap_or_default().into(),
+            ..Target::local(config.get_ports().first().copied().unwrap_or(5432))
         })
     }
 }
@@ -90,7 +81,7 @@ mod tests {
             (short.user.as_str(), short.port, short.database.as_str()),
             ("postgres", 5432, "postgres")
         );
-        assert!("host=localhost".parse::<Target>().is_err());
+        assert!("host=/tmp".parse::<Target>().is_err());
         assert!("postgres://h:notaport/db".parse::<Target>().is_err());
     }
 }
