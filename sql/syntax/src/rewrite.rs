@@ -44,7 +44,7 @@ pub const FUNCTION: &str = "function";
 /// `ROWS FROM (…)` as a function of its calls.
 pub const ROWS_FROM: &str = "rows from";
 
-/// `OVERRIDING SYSTEM VALUE`, `OVERRIDING USER VALUE` as the last column of an INSERT.
+/// These mark an OVERRIDING clause, as the last column of an INSERT. They can go when `sqlparser` also parses the clause in MERGE.
 pub const SYSTEM_VALUE: &str = "system value";
 pub const USER_VALUE: &str = "user value";
 /// `(row).*` as the name of a field.
