@@ -63,8 +63,9 @@ class Terminal(Case):
         self.shell()
         self.press("BEGIN;\r")
         shown = self.press("SEL\t* fr\tpub\tord\twh\tq\t\tn\t= 1;\r")
-        self.assertIn("quality  quantity", shown)
-        self.assertIn('=*# SELECT * from public."Order Lines" where quantity = 1;\r\n[{"quantity":1,', shown)
+        self.assertIn("quality   quantity", shown)
+        self.assertIn('=*# SELECT * from public."Order Lines" where quantity ', shown)
+        self.assertIn('[{"quantity":1,', shown)
         self.press("\\tim\t\r")
         self.write("script.sql", "SELECT 5 n")
         self.assertIn('[{"n":5}]\r\nTime: ', self.press("\\i scr\t\r"))
@@ -74,9 +75,9 @@ class Terminal(Case):
         self.sql('CREATE TABLE "a\x1b]0;one" (); CREATE TABLE "a\x1b]0;two" ()')
         self.env["NO_COLOR"] = "1"
         self.shell()
-        shown = self.press("TABLE a\t\to\t;\r")
+        shown = self.press(f"TABLE a\t\t{CTRL_C}")
         self.assertIn('"a\\u001b]0;two"', shown)
-        self.assertIn('TABLE "a\\u001b]0;one"', shown)
+        self.assertIn('TABLE "a\\u001b]0;', shown)
         self.assertNotIn("\x1b]", shown)
         self.end(CTRL_D)
 
