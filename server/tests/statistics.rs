@@ -110,8 +110,7 @@ async fn copy_counts_for_its_statement_and_its_table() {
 async fn a_table_that_is_read_in_morsels_is_scanned_once() {
     let (server, client, _dir) = start().await;
     client.batch_execute("insert into t select g, g from generate_series(101, 70000) g").await.unwrap();
-    // `relational` is the released alias of `batch`.
-    client.batch_execute("analyze t; set phantom.executor = relational").await.unwrap();
+    client.batch_execute("analyze t; set phantom.executor = batch").await.unwrap();
     // The second time from columns in memory.
     client.batch_execute("select sum(v) from t; select sum(v) from t").await.unwrap();
     let table = "select n_tup_ins, n_live_tup, seq_scan, seq_tup_read from pg_stat_user_tables";

@@ -23,7 +23,7 @@ pub(crate) struct Options {
     #[arg(long)]
     binary: Option<PathBuf>,
     /// Iterations of each side for each kind of work.
-    #[arg(long, alias = "turns", default_value_t = 6)]
+    #[arg(long, default_value_t = 6)]
     iterations: usize,
     /// Length of one iteration with the queue; ten minutes of it are 60 iterations of 10 s.
     #[arg(long, default_value_t = 10)]

@@ -1,12 +1,10 @@
 //! The functions that administer the cluster. `phantomdb node` and `phantomdb cluster` call them when they use the SQL port.
 
-use cluster::keys::FIRST_DATA;
 use cluster::members::MemberState;
 use sql_runtime::access::ExecContext;
 use sql_types::registry::Registry;
 use sql_types::types::Datum;
 use sql_types::{Oid, Result, SqlError, SqlState};
-use storage::engine::RangeId;
 
 /// Runs a function that `Oid::administers_cluster`. All are strict, and none is undone by a rollback.
 pub(super) async fn call(function: Oid, args: &[Datum], cx: &mut ExecContext<'_>) -> Result<Datum> {
@@ -19,14 +17,7 @@ pub(super) async fn call(function: Oid, args: &[Datum], cx: &mut ExecContext<'_>
     }
     require_superuser(function, cx)?;
     let request = match (function, args) {
-        (Oid::PG_MOVE_LEADER, [range, node]) => {
-            let (range, node) = (id("range", range)?, id("node", node)?);
-            if holds_no_table(RangeId(range), cx) {
-                let message = format!("range {range} holds no table, so the meta leader keeps leading it");
-                cx.warning(SqlError::new(SqlState::WARNING, message));
-            }
-            cluster.move_leader(range, node)
-        }
+        (Oid::PG_MOVE_LEADER, [range, node]) => cluster.move_leader(id("range", range)?, id("node", node)?),
         (Oid::PG_DRAIN_NODE, [node]) => {
             cluster.set_node_state(id("node", node)?, MemberState::Draining, false)
         }
@@ -44,10 +35,6 @@ pub(super) async fn call(function: Oid, args: &[Datum], cx: &mut ExecContext<'_>
         _ => return Err(SqlError::internal("an administrative function with other arguments")),
     };
     request.await.map(|()| Datum::text(""))
-}
-
-fn holds_no_table(range: RangeId, cx: &ExecContext<'_>) -> bool {
-    range > FIRST_DATA && cx.node.db.ranges().get(range).is_some_and(|range| range.stays_global())
 }
 
 fn require_superuser(function: Oid, cx: &ExecContext<'_>) -> Result<()> {

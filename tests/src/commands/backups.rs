@@ -28,7 +28,6 @@ enum Part {
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
 enum StoreKind {
-    #[value(alias = "folder")]
     Directory,
     /// MinIO on loopback, which is killed in between.
     S3,
@@ -62,10 +61,10 @@ pub(crate) struct Options {
     #[arg(long, default_value = "8")]
     clients: NonZeroU32,
     /// seconds: how many are restored.
-    #[arg(long, alias = "moments", default_value_t = 5, value_parser = clap::value_parser!(u16).range(2..))]
+    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u16).range(2..))]
     instants: u16,
     /// seconds: how often the load is measured with a full backup, with the archive alone, and with neither.
-    #[arg(long, alias = "turns", default_value = "3")]
+    #[arg(long, default_value = "3")]
     iterations: NonZeroU32,
     /// seconds: the length of such a window, and the time between two backups.
     #[arg(long, default_value = "4")]

@@ -32,7 +32,7 @@ pub(crate) struct Options {
     #[arg(long, default_value_t = 10_000)]
     sagas: usize,
     /// Milliseconds that the other system takes for a response.
-    #[arg(long, alias = "answer-ms", default_value_t = 10)]
+    #[arg(long, default_value_t = 10)]
     response_ms: u64,
     /// Where the data directory is made.
     #[arg(long, default_value = "/var/tmp")]

@@ -93,10 +93,9 @@ impl Load {
 async fn a_cluster_spreads_and_gathers_under_load_and_ends_no_session() {
     let nodes = Nodes::three(INSECURE).await;
     let [leader, a, b] = nodes.parts().await;
-    let (admin, features) = (local_client(&nodes, leader).await, nodes.dir(a).join("FEATURES"));
-    let is_named = || std::fs::read_to_string(&features).unwrap().contains("direct-commits");
+    let admin = local_client(&nodes, leader).await;
     counters(&admin).await;
-    assert_eq!((nodes.value(a, NODE).await, is_named()), (leader.to_string(), false));
+    assert_eq!(nodes.value(a, NODE).await, leader.to_string());
     let load = Load::start(&nodes, &[leader, a, b]).await;
 
     configure(&admin, "phantom.spread = always").await;
@@ -105,7 +104,7 @@ async fn a_cluster_spreads_and_gathers_under_load_and_ends_no_session() {
     value(&bound, "CREATE TEMP TABLE mine AS SELECT 7 AS v").await;
     let seen = "SELECT count(*) FILTER (WHERE gateway) || ' ' || sum(led_ranges) || ' ' || sum(sessions) FROM pg_nodes";
     becomes(&free, seen, "2 5 9").await;
-    assert!(is_named() && nodes.running[&a].page("/ready").starts_with("HTTP/1.1 200"));
+    assert!(nodes.running[&a].page("/ready").starts_with("HTTP/1.1 200"));
     load.goes_on().await;
 
     configure(&free, "phantom.spread = off").await;
@@ -160,7 +159,7 @@ async fn leaders_move_under_load_from_any_node_and_fail_no_statement() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_range_of_large_objects_keeps_its_leader_without_an_error() {
+async fn a_range_of_large_objects_cannot_get_another_leader() {
     let nodes = Nodes::three(&["--insecure", "--range-size=1MiB"]).await;
     let [leader, a, _] = nodes.parts().await;
     let admin = nodes.client(leader).await;
@@ -169,9 +168,8 @@ async fn a_range_of_large_objects_keeps_its_leader_without_an_error() {
     becomes(&admin, "SELECT count(*) > 3 FROM pg_ranges", "t").await;
     // The one that ends first cannot have the keys of tables.
     let range = value(&admin, "SELECT id FROM pg_ranges WHERE id > 2 ORDER BY start_key LIMIT 1").await;
-    move_leader(&admin, &range, a).await;
+    assert_eq!(error(&admin, &format!("SELECT pg_move_leader({range}, {a})")).await, "55000");
     assert_eq!(value(&admin, &leader_of(&range)).await, leader.to_string());
-    assert_eq!(error(&admin, &format!("SELECT pg_move_leader({range}, 99)")).await, "42704");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -83,7 +83,7 @@ impl Binder<'_> {
             })
             .collect();
         // A variadic form that expands to the same types as another loses to it.
-        let mut remaining: Vec<_> = matching
+        let remaining: Vec<_> = matching
             .iter()
             .enumerate()
             .filter(|(i, c)| {
@@ -93,10 +93,6 @@ impl Binder<'_> {
             })
             .map(|(_, c)| c.clone())
             .collect();
-        // `l2_norm` of a `vector` is ambiguous in pgvector, but definitions stored by 0.2.0 rely on its `halfvec` form.
-        if remaining.iter().any(|c| c.args == [Oid::HALFVEC]) {
-            remaining.retain(|c| c.args != [Oid::SPARSEVEC]);
-        }
         self.choose(types, remaining)
             .map_or_else(|none| if none { Found::None } else { Found::Ambiguous }, Found::Function)
     }

@@ -23,8 +23,6 @@ use txn::ReadView;
 pub(super) fn executor(info: &SessionInfo) -> &str {
     match info.settings.get("phantom.executor").map_or("auto", String::as_str) {
         "auto" if info.settings.get("phantom.distribute").is_some_and(|mode| mode == "always") => "batch",
-        "point" => "row",
-        "relational" => "batch",
         name => name,
     }
 }
