@@ -102,6 +102,7 @@ impl Tso {
             if ts >= limit {
                 return Ok(None);
             }
+            debug_assert!(ts - last > reserved, "no timestamp is issued twice");
             if self.last.compare_exchange(last, ts, SeqCst, SeqCst).is_ok() {
                 return Ok(Some(Ts(ts)));
             }

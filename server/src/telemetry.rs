@@ -14,6 +14,7 @@ use queue::Queue;
 use std::sync::OnceLock;
 use std::time::Duration;
 use tracing_subscriber::EnvFilter;
+use tracing_subscriber::fmt::format::FmtSpan;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
@@ -33,6 +34,8 @@ pub(crate) fn filter(text: &str) -> Result<EnvFilter, ConfigError> {
 pub fn init(config: &Config) -> Result<(), ConfigError> {
     let builder =
         tracing_subscriber::fmt().with_env_filter(filter(&config.log)?).with_ansi(false).with_writer(&QUEUE);
+    // All spans have the target `span` and the level DEBUG, so the default filter shows none.
+    let builder = builder.with_span_events(FmtSpan::CLOSE);
     // Changing the filter fails when the subscriber is gone, and with it the log.
     let (installed, refilter): (_, Refilter) = match config.log_format {
         LogFormat::Human => {

@@ -25,6 +25,7 @@ use cluster::{Route, Spread};
 use storage::Ts;
 use storage::engine::{Direction, ReadMode, Space, Span, WriteBatch};
 use storage::mvcc::{self, TxnTag};
+use tracing::Instrument;
 use txn_buffer::key_changes;
 use txn_buffer::{Expect, Write};
 use txn_keys::cursor::Cursor;
@@ -91,7 +92,8 @@ pub(crate) async fn commit(txn: &mut Transaction) -> Result<Commit> {
     }
     let serializable = txn.reads.is_some();
     txn.require_reads();
-    commit_writes(txn, bytes).await.map_err(|error| match error {
+    let span = tracing::debug_span!(target: "span", "commit", txn = txn.number(), bytes);
+    pin!(commit_writes(txn, bytes)).instrument(span).await.map_err(|error| match error {
         Error::WriteConflict { key } if serializable => Error::ReadConflict { key },
         other => other,
     })
@@ -315,7 +317,9 @@ fn stamp(db: &TxnDb, slot: &CommitSlot, work: &Work) -> Result<Ts> {
         true => Ts::ZERO,
         false => hashes.iter().map(|hash| marks.of(hash.key, hash.index)).max().unwrap_or(Ts::ZERO),
     };
-    slot.stamp_above(served, || db.backend.next_ts_reserving(reserved))
+    let ts = slot.stamp_above(served, || db.backend.next_ts_reserving(reserved))?;
+    debug_assert!(work.snapshot.is_none_or(|snapshot| snapshot < ts), "a commit lies above its snapshot");
+    Ok(ts)
 }
 
 /// Step 3 at a gateway.
@@ -414,6 +418,11 @@ pub(crate) struct Stamped {
 impl Stamped {
     /// Step 5.
     pub(crate) async fn write(mut self, spread: Spread) -> Result<()> {
+        debug_assert!(self.work.keys.is_sorted_by(|a, b| a < b), "a commit writes each key once, in order");
+        debug_assert!(
+            self.coordinator.is_some() || self.slot.ts() == Some(self.ts),
+            "readers wait for a commit at the timestamp of its versions"
+        );
         let spread = self.work.stamp_head(self.ts, spread).inspect_err(|_| self.release())?;
         self.db.samples.note(self.ts, &self.work.keys);
         let route = match spread {

@@ -76,6 +76,10 @@ impl Task {
     }
 
     fn add(&mut self, range: RangeId, retained: u64, collected: Collected) {
+        debug_assert!(
+            collected.entries.is_sorted_by(|a, b| a.index + 1 == b.index && a.term <= b.term),
+            "a Raft log has no gaps, and its terms never fall"
+        );
         if !collected.entries.is_empty() {
             self.entries.push((range, collected.entries.into_iter().map(from_raft).collect()));
         }

@@ -97,6 +97,7 @@ impl Net {
         }
     }
 
+    #[tracing::instrument(target = "span", level = "debug", name = "fetch_snapshot", skip_all, fields(range = fetch.range().0))]
     pub(super) async fn run_fetch(self: Arc<Net>, mut fetch: Fetch) {
         loop {
             let (node, began) = (self.node(), tokio::time::Instant::now());

@@ -7,6 +7,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use storage::engine::{Engine as _, WriteBatch};
+use tracing::instrument;
 
 use super::link::{Link, Purpose, within};
 use super::{Net, NetError, Rejection, wire};
@@ -21,6 +22,7 @@ const AFTER_FAILURE: Duration = Duration::from_secs(1);
 
 pub(super) type Verdict = Result<(), Rejection>;
 
+#[instrument(target = "span", level = "debug", name = "send_snapshot", skip_all, fields(node = to.0))]
 pub(super) async fn send(net: Arc<Net>, to: NodeId, export: Export) {
     let sent = try_send(&net, to, export).await;
     match &sent {
@@ -54,6 +56,7 @@ async fn try_send(net: &Net, to: NodeId, mut export: Export) -> Result<u64, NetE
     }
 }
 
+#[instrument(target = "span", level = "debug", name = "receive_snapshot", skip_all)]
 pub(super) async fn receive(net: &Net, mut link: Link) -> Result<(), NetError> {
     let applied_indexes = within(CHUNK_TIMEOUT, wire::read::<AppliedIndexes>(&mut link)).await?;
     let (only_one, node) = (net.importing.try_lock(), net.node()?);

@@ -23,6 +23,7 @@ use sql_types::{Oid, Result, SqlError, SqlState};
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use tracing::{Instrument, Span, debug_span};
 
 impl Session {
     /// 25P02 in a failed block, except for the statements that leave it.
@@ -209,6 +210,7 @@ impl Session {
             return None;
         }
         self.require_tables(plan);
+        let _span = self.span(prepared).entered();
         let mut cx = dispatch::context(
             &self.node,
             self.txn.handle.as_mut()?,
@@ -233,7 +235,8 @@ impl Session {
     ) -> Result<Step> {
         let has_ended = matches!(portal.state, PortalState::Done);
         let mut sink = Counting { sink, rows: 0 };
-        let step = self.advance(portal, max_rows, &mut sink).await;
+        let span = self.span(&portal.prepared);
+        let step = pin!(self.advance(portal, max_rows, &mut sink)).instrument(span).await;
         if !has_ended {
             self.measure(portal, sink.rows, &step);
         }
@@ -241,6 +244,11 @@ impl Session {
             Box::pin(self.end_capture(*capture, &step)).await;
         }
         step
+    }
+
+    /// The span in which a statement runs. It has no text, which could hold values or passwords.
+    fn span(&self, prepared: &Prepared) -> Span {
+        debug_span!(target: "span", "statement", session = self.entry.handle.pid, query_id = self.query_id(prepared))
     }
 
     async fn advance(
