@@ -15,19 +15,26 @@ fn layer(module: &Path) -> Option<usize> {
     LAYERS.split_whitespace().position(|layer| module.starts_with(layer))
 }
 
+/// Returns the Rust files below a directory, without the modules `tests` and `testing`.
 fn sources(directory: &Path) -> Vec<PathBuf> {
     let paths = fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
+    let paths =
+        paths.filter(|path| path.file_stem().is_some_and(|name| name != "tests" && name != "testing"));
     let files = paths.flat_map(|path| if path.is_dir() { sources(&path) } else { vec![path] });
-    files.filter(|file| file.extension().is_some_and(|e| e == "rs") && !file.ends_with("tests.rs")).collect()
+    files.filter(|file| file.extension().is_some_and(|e| e == "rs")).collect()
+}
+
+/// Returns a file's text without the tests at its end.
+fn without_tests(text: &str) -> &str {
+    text.split_once("#[cfg(test)]\nmod tests {").map_or(text, |(code, _)| code)
 }
 
 /// What a module's text names of higher layers, outside of comments and tests.
 fn upward(module: &Path, text: &str) -> Vec<PathBuf> {
     static PATHS: LazyLock<Regex> =
         LazyLock::new(|| Regex::new(r"//.*|\b((?:crate|super)::[\w:]*)(?:\{([^;]*)\})?").unwrap());
-    let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
     let mut named = vec![];
-    for found in PATHS.captures_iter(code) {
+    for found in PATHS.captures_iter(without_tests(text)) {
         let Some(prefix) = found.get(1) else { continue };
         for item in found.get(2).map_or("", |list| list.as_str()).trim_end_matches([',', '\n']).split(',') {
             let mut path = module.to_owned();
@@ -52,7 +59,7 @@ fn no_import_goes_up() {
     }
 }
 
-/// The compiler's front end takes a crate on one thread, and the crates above it wait.
+/// The compiler's front end takes a crate on one thread, and the crates above it wait. They do not wait for its tests.
 #[test]
 fn no_crate_exceeds_35_000_lines() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
@@ -61,9 +68,9 @@ fn no_crate_exceeds_35_000_lines() {
     let members = Vec::from_iter(members.split('"').skip(1).step_by(2));
     assert!(members.contains(&"sql/bind"), "{members:?}");
     for member in members {
-        let files = sources(&root.join(member));
-        let own = files.iter().filter(|file| file.starts_with(root.join(member).join("src")));
-        let lines: usize = own.map(|file| fs::read_to_string(file).unwrap().lines().count()).sum();
+        let is_compiled = |file: &&PathBuf| file.starts_with(root.join(member).join("src"));
+        let count = |file: &PathBuf| without_tests(&fs::read_to_string(file).unwrap()).lines().count();
+        let lines: usize = sources(&root.join(member)).iter().filter(is_compiled).map(count).sum();
         assert!(lines <= 35_000, "split {member}: it has {lines} lines");
     }
 }
