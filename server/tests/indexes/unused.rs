@@ -11,11 +11,12 @@ async fn only_an_index_without_entries_gives_a_notice() {
     let server = start(options(dir.path())).await;
     let login = format!("host=127.0.0.1 port={} user=postgres", server.sql_addr.port());
     let (client, mut connection) = tokio_postgres::connect(&login, NoTls).await.unwrap();
-    let notices =
-        futures::stream::poll_fn(move |cx| connection.poll_message(cx)).filter_map(async |message| {
-            let Ok(AsyncMessage::Notice(notice)) = message else { return None };
-            Some(format!("{}: {} {}", notice.severity(), notice.message(), notice.detail()?))
-        });
+    let text = |message| {
+        let Ok(AsyncMessage::Notice(notice)) = message else { return None };
+        Some(format!("{}: {} {}", notice.severity(), notice.message(), notice.detail()?))
+    };
+    let messages = futures::stream::poll_fn(move |cx| connection.poll_message(cx));
+    let notices = messages.filter_map(move |message| std::future::ready(text(message)));
     let notices = tokio::spawn(notices.collect::<Vec<_>>());
     for statement in [
         "create extension btree_gist; create type span as range (subtype = text)",
