@@ -31,6 +31,11 @@ const CACHE_SIZE: usize = 32;
 const MAX_TRANSLATED_SIZE: usize = 200_000;
 /// The crate keeps the positions of all groups for each state. This bounds that table to about 64 MB.
 const MAX_CAPTURE_STATES: usize = 2 << 20;
+/// The crate's fast engines give up on a pattern of about this `Node::length`. Its slow one takes a step for each pair of a
+/// character of the pattern and one of the text, and cannot be cancelled.
+const LONG_PATTERN: usize = 1000;
+/// This many of those steps take about a second. A longer search is left to `matcher`.
+const MAX_SEARCH_STEPS: usize = 1 << 26;
 
 /// Options of a pattern.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -83,6 +88,8 @@ pub struct Regex {
     search: Option<fancy_regex::Regex>,
     /// The pattern without the assertions for which the crate has to backtrack. It rejects most texts many times faster.
     prefilter: Option<fancy_regex::Regex>,
+    /// The crate searches texts of up to this many bytes.
+    max_searched: usize,
     flat: Option<Flat>,
     groups: usize,
 }
@@ -142,7 +149,10 @@ impl Regex {
             .then(|| translated(&root.clone().without_lookaround()))
             .flatten();
         let folds_too_much = flags.alphabet == Alphabet::Ascii && root.has_caseless_back_reference();
-        Ok(Regex { folds_too_much, flat: Flat::new(&root), root, search, prefilter, groups })
+        let length = root.length();
+        let max_searched =
+            if length < LONG_PATTERN || captures { usize::MAX } else { MAX_SEARCH_STEPS / length };
+        Ok(Regex { folds_too_much, flat: Flat::new(&root), root, search, prefilter, max_searched, groups })
     }
 
     /// Fails with 0A000 if the crate could take two letters of the text for the same, which the collation tells apart.
@@ -165,6 +175,9 @@ impl Regex {
     /// Whether any part of the text matches.
     pub fn is_match(&self, text: &str) -> Result<bool> {
         self.check_cases(text)?;
+        if text.len() > self.max_searched {
+            return Ok(self.find_at(text, 0)?.is_some());
+        }
         if self.prefilter.as_ref().is_some_and(|prefilter| matches!(prefilter.is_match(text), Ok(false))) {
             return Ok(false);
         }
@@ -189,12 +202,12 @@ impl Regex {
         }
         let starts: &mut dyn Iterator<Item = usize> = match &self.search {
             _ if self.flat.as_ref().is_some_and(Flat::is_anchored) => &mut std::iter::once(from),
-            Some(search) => {
+            Some(search) if text.len() <= self.max_searched => {
                 let found = search.find_from_pos(text, from).map_err(too_complex)?;
                 let Some(found) = found else { return Ok(false) };
                 &mut std::iter::once(found.start())
             }
-            None => &mut (from..=text.len()).filter(|at| text.is_char_boundary(*at)),
+            _ => &mut (from..=text.len()).filter(|at| text.is_char_boundary(*at)),
         };
         for start in starts {
             if self.matches_at(text, start, groups)? {

@@ -58,6 +58,8 @@ impl DomainRules {
         let mut levels = vec![];
         let mut oid = domain;
         while let Some(domain) = catalog.domain(oid) {
+            // Binding a check follows the whole chain of domains below it.
+            sql_types::interrupt::check(levels.len())?;
             let check = |c: &sql_catalog::catalog::CheckConstraint| {
                 Ok((c.name.clone(), bind_domain_check(catalog, domain.base, &c.expr)?))
             };

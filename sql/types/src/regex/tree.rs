@@ -247,6 +247,19 @@ impl Node {
         }
     }
 
+    /// The characters of the longest alternative, with each repetition taken as often as `states` takes it.
+    pub(super) fn length(&self) -> usize {
+        let parts = self.children().iter().map(Node::length);
+        match self {
+            Node::Set(_) => 1,
+            Node::Choice(_) => parts.max().unwrap_or(0),
+            Node::Repeat { node, min, max, .. } => {
+                node.length().saturating_mul(max.unwrap_or(*min).max(1) as usize)
+            }
+            _ => parts.fold(0, usize::saturating_add),
+        }
+    }
+
     pub(super) fn has_choice(&self) -> bool {
         matches!(self, Node::Choice(_)) || self.children().iter().any(Node::has_choice)
     }

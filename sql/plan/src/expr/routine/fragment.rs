@@ -17,6 +17,9 @@ use std::any::Any;
 use std::borrow::Cow;
 use std::sync::{Arc, OnceLock, Weak};
 
+/// What it costs to parse and bind a short fragment, in the steps of `interrupt`.
+const BINDING_STEPS: usize = 256;
+
 #[derive(Debug)]
 pub struct BoundSql {
     /// The variables that it holds for: their types, and their fields.
@@ -110,6 +113,8 @@ impl Frame {
 
     #[cold]
     fn bind(&self, env: &Env<'_>, fragment: FragmentId) -> Result<BoundSql> {
+        // A body without loops never pauses, and spends its time here.
+        sql_types::interrupt::check(BINDING_STEPS)?;
         let sql = &env.routine.program.fragments[fragment];
         let mut bound = self.parameters(env, sql);
         bound.params = bound.params.with_stored(env.routine.signature.stored.get(fragment).cloned());
