@@ -224,3 +224,17 @@ async fn login_triggers_run_first(server: &server::start::Server, admin: &Client
         assert_eq!(error.as_ref().map(|error| error.code().unwrap().code()), refusal);
     }
 }
+
+/// PostgreSQL 18 accepts these indexes, but computes their entries with a null for the column.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_index_cannot_read_a_virtual_column_through_the_whole_row() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = support::start(support::options(dir.path())).await;
+    let client = support::connect(&server).await;
+    client.batch_execute("create table t (a int, b int generated always as (a * 2) virtual)").await.unwrap();
+    for index in ["unique index on t ((t))", "index on t (a) where t is not null"] {
+        let error = client.batch_execute(&format!("create {index}")).await.unwrap_err();
+        assert_eq!(error.code().unwrap().code(), "0A000", "{index}");
+    }
+    client.batch_execute("alter table t drop b; create unique index on t ((t))").await.unwrap();
+}

@@ -149,14 +149,19 @@ impl Binder<'_> {
         };
         let TypeRef { oid, collation, .. } = output_type(&only.expr);
         let is_array = self.element_of(oid).is_some() && vector_element(oid).is_none();
-        let array = if is_array { Some(oid) } else { self.array_of(oid) };
+        // Arrays become a further dimension, unless they have a domain. Then each is one element.
+        let domain =
+            is_array.then(|| self.domain_of_output(&query)).flatten().filter(|_| self.has_domain_arrays());
+        let array =
+            if is_array && domain.is_none() { Some(oid) } else { self.array_of(domain.unwrap_or(oid)) };
         let Some(array) = array else {
             let message = format!("could not find array type for data type {}", self.type_label(oid));
             return Err(place(SqlError::new(SqlState::UNDEFINED_OBJECT, message), at));
         };
         let subquery = Box::new(Subquery { id: SubqueryId::next(), kind: SubqueryKind::Array, query });
-        Ok(Expr::new(ExprKind::Subquery(subquery), self.under_collation(self.ty(array), collation))
-            .with_at(at))
+        let ty =
+            if domain.is_some() { self.ty(array) } else { self.under_collation(self.ty(array), collation) };
+        Ok(Expr::new(ExprKind::Subquery(subquery), ty).with_at(at))
     }
 
     /// The right side of `(a, b) op (SELECT …)`.

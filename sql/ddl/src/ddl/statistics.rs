@@ -4,9 +4,13 @@ use super::names::{display, fold, missing, new_schema, parts, path, schema_named
 use super::stored::{StoredText, granted_text};
 use super::{change, index, owner, role};
 use sql_bind::bind::bind_stored_expr;
-use sql_catalog::catalog::{Descriptor, ExtendedStatistics, TableDescriptor, made_up_names, schema_name};
+use sql_bind::bind::body::bind_stored_calling;
+use sql_catalog::catalog::{
+    Column, Descriptor, ExtendedStatistics, TableDescriptor, made_up_names, schema_name,
+};
 use sql_runtime::access::ExecContext;
 use sql_syntax::ddl::{CreateStatistics, StatisticsChange};
+use sql_system::pgcatalog::expression::columns_read;
 use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Expr, Ident, ObjectName};
 
@@ -30,6 +34,7 @@ pub(super) async fn create(create: &CreateStatistics, cx: &mut ExecContext<'_>) 
             }
         }
     }
+    reject_virtual(cx, &table, &columns, &expressions)?;
     reject_columns(&columns, &expressions)?;
     let (schema, name) = match &create.name {
         Some(name) => target(name, cx)?,
@@ -79,6 +84,29 @@ fn kind(name: &Ident) -> Result<char> {
     KINDS.iter().find(|(known, _)| *known == name).map(|(_, letter)| *letter).ok_or_else(|| {
         SqlError::new(SqlState::SYNTAX_ERROR, format!("unrecognized statistics kind \"{name}\""))
     })
+}
+
+fn reject_virtual(
+    cx: &ExecContext<'_>,
+    table: &TableDescriptor,
+    columns: &[i16],
+    expressions: &[String],
+) -> Result<()> {
+    let catalog = cx.txn.catalog().snapshot();
+    // The whole row has the number 0.
+    let reads = |text: &str, column: i16| {
+        StoredText::new(text).reads(catalog, table, column)
+            || bind_stored_calling(catalog, text, table, None)
+                .is_ok_and(|expr| columns_read(&expr).contains(&0))
+    };
+    let is_read = |column: &Column| {
+        columns.contains(&column.number) || expressions.iter().any(|text| reads(text, column.number))
+    };
+    if table.computed_columns().any(is_read) {
+        let message = "statistics creation on virtual generated columns is not supported";
+        return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+    }
+    Ok(())
 }
 
 fn reject_columns(columns: &[i16], expressions: &[String]) -> Result<()> {

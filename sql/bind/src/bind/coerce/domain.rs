@@ -182,6 +182,12 @@ impl Binder<'_> {
         self.trace(|trace| trace.of(value), &RefCell::default())
     }
 
+    /// The domain of the first output of a subquery in an expression.
+    pub(in crate::bind) fn domain_of_output(&self, query: &Query) -> Option<Oid> {
+        let domain = self.trace(|trace| trace.of_output(trace.queries.len(), query, 0), &RefCell::default());
+        domain.filter(|it| self.catalog.domain(*it).is_some())
+    }
+
     fn trace<'q, T>(&'q self, ask: impl FnOnce(DomainTrace<'q>) -> T, outputs: &'q TracedOutputs) -> T {
         let queries = self.levels.iter().map(|level| &level.query).collect();
         let params = if self.params.domains.is_empty() { &self.params.types } else { &self.params.domains };
