@@ -40,16 +40,15 @@ impl Session {
 
     /// The statements of a text, by the rules for strings that the session has set.
     pub(super) fn read(&mut self, text: &str) -> Result<Vec<Statement>> {
-        let cancel = self.handle().cancel.clone();
-        let check = move || cancel.check_with_deadline();
+        let parse = |text: &str| sql_syntax::cancellable(|| sql_syntax::parse(text));
         if self.settings.live().conforming_strings || !text.contains('\\') {
-            return sql_syntax::parse_cancellable(text, check);
+            return parse(text);
         }
         let (marked, warnings) = with_marks(text)?;
         if self.settings.show("escape_string_warning")? == "on" {
             self.notices.extend(warnings.into_iter().map(|error| Notice { severity: "WARNING", error }));
         }
-        sql_syntax::parse_cancellable(&marked, check)
+        parse(&marked)
     }
 
     /// A portal for a text whose statement is cached, possibly with other literals. `None`: it takes the slow path, which also

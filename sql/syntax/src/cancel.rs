@@ -1,51 +1,38 @@
-//! Cancellation of the parser. The hooks of `sqlparser` carry no state of ours, so the check is kept by the thread.
+//! The parser's use of `sql_types::interrupt`.
+//!
+//! A parse stops only inside `cancellable`, because other callers cache or ignore its errors. The thread keeps the error, since
+//! `sqlparser` may take it for a reason to try another rule, and its hooks carry no state of ours.
 
-use super::{Statement, parse};
-use sql_types::{Result, SqlError};
-use std::cell::{Cell, OnceCell, RefCell};
-use std::rc::Rc;
+use sql_types::{Result, interrupt};
+use std::cell::RefCell;
 
-/// A step is a token or an expression. Short statements end before the first check.
-const STEPS_PER_CHECK: usize = 1024;
+/// What a token or an expression costs, in the steps of `interrupt`.
+const STEP_COST: usize = 4;
+/// A pass over fewer tokens than this is short, even if it is quadratic.
+const MANY_TOKENS: usize = 1024;
 
 thread_local! {
-    static CURRENT: RefCell<Option<Rc<CancelCheck>>> = const { RefCell::new(None) };
+    /// The outcome of the checks so far, or `None` outside `cancellable`.
+    static OUTCOME: RefCell<Option<Result<()>>> = const { RefCell::new(None) };
 }
 
-struct CancelCheck<F: ?Sized = dyn Fn() -> Result<()>> {
-    steps: Cell<usize>,
-    error: OnceCell<SqlError>,
-    check: F,
-}
-
-/// As `parse`, but it calls `check` now and then, and stops with its error.
-pub fn parse_cancellable(text: &str, check: impl Fn() -> Result<()> + 'static) -> Result<Vec<Statement>> {
-    with_check(check, || parse(text))
-}
-
-/// Runs a parser that stops when the statement does for which this thread works. The error must reach the client.
+/// Runs a parser that stops with the statement for which this thread works. The error must reach the client.
 pub fn cancellable<T>(read: impl FnOnce() -> Result<T>) -> Result<T> {
-    with_check(|| sql_types::interrupt::check(usize::MAX), read)
-}
-
-fn with_check<T>(check: impl Fn() -> Result<()> + 'static, read: impl FnOnce() -> Result<T>) -> Result<T> {
-    let cancel: Rc<CancelCheck> = Rc::new(CancelCheck { steps: Cell::new(0), error: OnceCell::new(), check });
-    let _previous = Previous(CURRENT.replace(Some(cancel.clone())));
+    let _previous = Previous(OUTCOME.replace(Some(Ok(()))));
     let parsed = read();
-    // The parser may have taken the error for a reason to try another rule.
-    cancel.error.get().cloned().map_or(parsed, Err)
+    OUTCOME.take().unwrap_or(Ok(())).and(parsed)
 }
 
-/// Restores the thread's previous check when it is dropped.
-struct Previous(Option<Rc<CancelCheck>>);
+/// Restores the thread's previous outcome when it is dropped.
+struct Previous(Option<Result<()>>);
 
 impl Drop for Previous {
     fn drop(&mut self) {
-        CURRENT.set(self.0.take());
+        OUTCOME.set(self.0.take());
     }
 }
 
-/// Counts a step. After one has failed, all do.
+/// Counts a token or an expression. After one call has failed, all do.
 #[inline]
 pub(super) fn step() -> Result<()> {
     steps(1)
@@ -55,23 +42,16 @@ pub(super) fn step() -> Result<()> {
 /// parse fails whatever the pass returns.
 #[inline]
 pub(super) fn goes_on(tokens: usize) -> bool {
-    tokens < STEPS_PER_CHECK || steps(tokens / (16 * STEPS_PER_CHECK) + 1).is_ok()
+    tokens < MANY_TOKENS || steps(tokens / (16 * MANY_TOKENS) + 1).is_ok()
 }
 
 #[inline]
 fn steps(count: usize) -> Result<()> {
-    CURRENT.with_borrow(|cancel| {
-        let Some(cancel) = cancel else { return Ok(()) };
-        cancel.steps.update(|steps| steps + count);
-        if cancel.steps.get() >= STEPS_PER_CHECK {
-            cancel
-                .error
-                .get()
-                .cloned()
-                .map_or_else(|| (cancel.check)(), Err)
-                .map_err(|error| cancel.error.get_or_init(|| error).clone())?;
-            cancel.steps.set(0);
+    OUTCOME.with_borrow_mut(|outcome| {
+        let Some(outcome) = outcome else { return Ok(()) };
+        if outcome.is_ok() {
+            *outcome = interrupt::check(count * STEP_COST);
         }
-        Ok(())
+        outcome.clone()
     })
 }

@@ -58,7 +58,7 @@ pub mod verbatim;
 pub mod words;
 pub mod xml;
 
-pub use cancel::{cancellable, parse_cancellable};
+pub use cancel::cancellable;
 pub use conflict::{ConflictElement, conflict_element};
 pub use cursor::Cursor;
 pub use ddl::DdlStatement;
@@ -67,7 +67,7 @@ pub use identity::sequence_name;
 pub use locking::{LockName, read as read_locking};
 pub use plpgsql::program::Fragment;
 pub use plpgsql::{only_value, parse_function};
-pub use split::{data_type, expression, parse, with_expression};
+pub use split::{data_type, expression, parse};
 use split::{innermost, statement, with_parser};
 use std::sync::Arc;
 

@@ -63,11 +63,6 @@ pub fn data_type(text: &str) -> Result<sqlparser::ast::DataType> {
     with_parser(&text, tokens(&text)?, text.len(), |p| p.parse_data_type())
 }
 
-/// Reads a lone expression, and runs `work` on its tree. Fails as `parse` does.
-pub fn with_expression<T>(text: &str, work: impl FnOnce(&sqlparser::ast::Expr) -> Result<T>) -> Result<T> {
-    work(&expression(text)?)
-}
-
 /// Parses a top-level statement. Only there is AS OF SYSTEM TIME allowed.
 fn whole(text: &Arc<str>, mut tokens: Vec<TokenWithSpan>, end: usize) -> Result<Statement> {
     let as_of = as_of::take(text, &mut tokens, end)?;

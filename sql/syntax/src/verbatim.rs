@@ -4,19 +4,18 @@
 use super::conflict::closing;
 use super::lexer::{end_of, offset_of, tokens};
 use super::rewrite::{is_paren, rewritten, word_at};
-use super::{expression, with_expression, xml};
+use super::{expression, xml};
 use sqlparser::ast::{Expr, Value};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 /// Whether printing the tree of an expression would lose a part of it.
-pub fn is_needed(text: &str) -> bool {
+fn is_needed(text: &str) -> bool {
     let Ok(written) = tokens(text) else { return false };
     let read = rewritten(text, written.clone());
     // ONLY leaves no trace in the tree.
     let count_only = |all: &[TokenWithSpan]| (0..all.len()).filter(|at| word_at(all, *at) == "only").count();
-    let differs = |tree: &Expr| Ok(expression(&tree.to_string()).ok().as_ref() != Some(tree));
-    read != written
-        && (count_only(&read) != count_only(&written) || with_expression(text, differs).unwrap_or(false))
+    let differs = |tree: Expr| expression(&tree.to_string()).ok() != Some(tree);
+    read != written && (count_only(&read) != count_only(&written) || expression(text).is_ok_and(differs))
 }
 
 /// Returns `tree`, or a placeholder with the text of its tokens if it would not print as they were written.

@@ -4,11 +4,10 @@
 //! names. Nested in each other, these make a tree that is exponentially larger than its text. Each query is measured when it
 //! is bound, and copies of an unbounded number are counted before they are made.
 //!
-//! A statement within the limit can still take long to bind, so the budget also looks for a cancel request or a timeout.
+//! A statement within the limit can still take long to bind, so the budget also reports its work to `interrupt`.
 
 use sql_catalog::ir::{Expr, Query};
-use sql_state::info::SessionInfo;
-use sql_types::{Result, SqlError, SqlState};
+use sql_types::{Result, SqlError, SqlState, interrupt};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicUsize};
@@ -17,8 +16,8 @@ use std::sync::atomic::{AtomicBool, AtomicUsize};
 const BASE_NODES: usize = 200_000;
 /// It may have this many more for each byte of its longest text, so that a long list of values is never refused.
 const NODES_PER_BYTE: usize = 2;
-/// A check takes the lock of the session table, which short statements should not need.
-const EXPRESSIONS_PER_CANCEL_CHECK: usize = 64;
+/// What it costs to bind an expression, in the steps of `interrupt`.
+const EXPRESSION_COST: usize = 64;
 
 /// The binders of one statement share it. They run one at a time, but not all on the same thread.
 #[derive(Clone)]
@@ -28,7 +27,6 @@ pub(super) struct Budget(Arc<Counts>);
 struct Counts {
     nodes: AtomicUsize,
     longest_text: AtomicUsize,
-    expressions: AtomicUsize,
     is_cancellable: AtomicBool,
 }
 
@@ -48,13 +46,8 @@ impl Budget {
     }
 
     /// Counts an expression or an item of FROM that is about to be bound. Fails with 57014 soon after a cancel, if that is allowed.
-    pub(super) fn check_cancel(&self, session: &SessionInfo) -> Result<()> {
-        let count = self.0.expressions.load(Relaxed) + 1;
-        self.0.expressions.store(count, Relaxed);
-        if !count.is_multiple_of(EXPRESSIONS_PER_CANCEL_CHECK) || !self.0.is_cancellable.load(Relaxed) {
-            return Ok(());
-        }
-        session.check_cancel()
+    pub(super) fn check_cancel(&self) -> Result<()> {
+        if self.0.is_cancellable.load(Relaxed) { interrupt::check(EXPRESSION_COST) } else { Ok(()) }
     }
 
     pub(super) fn spent(&self) -> usize {

@@ -35,7 +35,7 @@ impl Binder<'_> {
     }
 
     fn factor(&mut self, factor: &TableFactor) -> Result<FromItem> {
-        self.budget.check_cancel(self.session)?;
+        self.budget.check_cancel()?;
         sql_types::stack::check()?;
         match factor {
             TableFactor::Table { args: Some(args), name, alias, with_ordinality, .. } => {

@@ -135,7 +135,7 @@ fn traced(
             }
             _ => Ok(Mentions::default()),
         }),
-        _ => sql_syntax::with_expression(text, |tree| trace(&|binder| binder.trace_expr(tree, kind))),
+        _ => sql_syntax::expression(text).and_then(|tree| trace(&|binder| binder.trace_expr(&tree, kind))),
     };
     found.unwrap_or_default()
 }
@@ -143,12 +143,12 @@ fn traced(
 /// Fails with 42501 if the WHEN of a new trigger names a schema that the role may not use. Other errors are reported when its
 /// stored text is bound.
 pub fn check_trigger_schemas(cx: &mut BindContext<'_>, text: &str, table: &TableDescriptor) -> Result<()> {
-    let bound = sql_syntax::with_expression(text, |tree| {
+    let bound = sql_syntax::expression(text).and_then(|tree| {
         let mut binder = Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, text);
         binder.names = Naming::Noted(RefCell::default());
         // The bodies of its functions run with the privileges of the writer.
         binder.as_written = true;
-        binder.trace_expr(tree, TextKind::Trigger(table))
+        binder.trace_expr(&tree, TextKind::Trigger(table))
     });
     match bound {
         Err(denied) if denied.code() == SqlState::INSUFFICIENT_PRIVILEGE => Err(denied.unplaced()),

@@ -88,8 +88,7 @@ fn over_row<'b>(mut binder: Binder<'b>, table: &TableDescriptor, text: &str) -> 
     binder.guarded.push(table.oid);
     binder.push_level();
     binder.add_own_table(table)?;
-    let condition =
-        sql_syntax::with_expression(text, |tree| binder.condition(Clause::Where, "POLICY", tree))?;
+    let condition = binder.condition(Clause::Where, "POLICY", &sql_syntax::expression(text)?)?;
     Ok((binder, condition))
 }
 

@@ -266,17 +266,16 @@ impl<'a> Binder<'a> {
         let text = arg.default.as_deref().ok_or_else(|| SqlError::internal("an argument without a value"))?;
         let (catalog, search_path, session) = (self.catalog, self.search_path, self.session);
         let (bodies, budget) = (self.bodies.for_default()?, self.budget.for_text(text));
-        sql_syntax::with_expression(text, |tree| {
-            let mut params = ParamTypes::default();
-            let mut binder = Binder::new(catalog, search_path, session, &mut params, text);
-            binder.names = Naming::StoredExpr(&[]);
-            (binder.bodies, binder.budget) = (bodies, budget);
-            binder.push_level();
-            let value = binder.expr_in(Clause::Default, tree)?;
-            binder.budget.add_copies(&value, 1)?;
-            let value = binder.assign(value, catalog.base_type(arg.ty), None)?;
-            if catalog.domain(arg.ty.oid).is_some() { binder.argument(value, arg.ty) } else { Ok(value) }
-        })
+        let tree = &sql_syntax::expression(text)?;
+        let mut params = ParamTypes::default();
+        let mut binder = Binder::new(catalog, search_path, session, &mut params, text);
+        binder.names = Naming::StoredExpr(&[]);
+        (binder.bodies, binder.budget) = (bodies, budget);
+        binder.push_level();
+        let value = binder.expr_in(Clause::Default, tree)?;
+        binder.budget.add_copies(&value, 1)?;
+        let value = binder.assign(value, catalog.base_type(arg.ty), None)?;
+        if catalog.domain(arg.ty.oid).is_some() { binder.argument(value, arg.ty) } else { Ok(value) }
     }
 }
 

@@ -70,12 +70,12 @@ pub(super) async fn create(create: &CreateTrigger, cx: &mut ExecContext<'_>) -> 
         let catalog = cx.txn.catalog().snapshot();
         let check = |text: &str, tree: &Expr| check_condition(&trigger, &table, (text, tree), catalog, role);
         // Only what was written has places in the statement.
-        sql_syntax::with_expression(stored_text, |tree| check(stored_text, tree)).map_err(
-            |fault| match check("", written) {
+        sql_syntax::expression(stored_text).and_then(|tree| check(stored_text, &tree)).map_err(|fault| {
+            match check("", written) {
                 Err(placed) if placed.code() == fault.code() => placed,
                 _ => fault.unplaced(),
-            },
-        )?;
+            }
+        })?;
     }
     cloned::reject_new(&table, &trigger, create.or_replace)?;
     let oid = table.oid;

@@ -145,7 +145,7 @@ pub fn constant(catalog: &CatalogSnapshot, info: &Arc<SessionInfo>, text: &str) 
     let mut params = ParamTypes::default();
     let search_path = &info.search_path;
     let mut cx = BindContext { catalog, search_path, session: info, params: &mut params };
-    let expr = sql_syntax::with_expression(text, |tree| bind::bind_expr(&mut cx, text, tree, None, None))?;
+    let expr = bind::bind_expr(&mut cx, text, &sql_syntax::expression(text)?, None, None)?;
     let eval = EvalContext { call: CallContext::new(info, catalog), params: &[] };
     Ok((expr.ty.oid, compile(&expr, &|_| None)?.eval(&eval, &[])?))
 }

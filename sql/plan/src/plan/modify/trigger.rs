@@ -43,9 +43,8 @@ pub fn plans(
             reads_tableoid: body.contains("tableoid"),
         };
         if let Some(text) = &trigger.condition {
-            let query = sql_syntax::with_expression(text, |tree| {
-                bind::trigger_condition(catalog, table, text, tree, Oid::NONE)
-            })?;
+            let query =
+                bind::trigger_condition(catalog, table, text, &sql_syntax::expression(text)?, Oid::NONE)?;
             plan.calls = query.targets.iter().flat_map(|it| functions_to_check(catalog, &it.expr)).collect();
             plan.condition = Some(condition(catalog, table, query)?);
         }
