@@ -45,7 +45,7 @@ use datafusion::logical_expr::{
 };
 use rustc_hash::FxHashSet;
 use sql_functions::{AggregateKernel, AggregateState, Hypothetical};
-use sql_plan::plan::{CallOrder, compare_keys, row_key};
+use sql_plan::plan::{CallOrder, compare_keys, group_key};
 use sql_runtime::resources::error::to_df;
 use sql_types::memory::{self, bytes_of};
 use sql_types::types::{Datum, TypeRef};
@@ -242,7 +242,7 @@ impl Group {
             Group::Distinct(seen, inner) => {
                 let typed: Vec<_> = call.args.iter().copied().zip(args).collect();
                 let mut key = vec![];
-                row_key(&typed, &mut key)?;
+                group_key(&typed, &call.env.catalog, &mut key)?;
                 let bytes = key.len() + size_of::<Vec<u8>>();
                 match seen.insert(key) {
                     true => Ok(bytes + inner.add(call, row)?),

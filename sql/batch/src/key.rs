@@ -16,6 +16,8 @@ use datafusion::logical_expr::{
 };
 use datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr};
 use number::{float_key, numeric_keys, numeric_text};
+use sql_catalog::catalog::DatabaseLocale;
+use sql_functions::fold_citext;
 use sql_plan::plan::order::{KeyClass, key_class};
 use sql_plan::table::push_value;
 use sql_runtime::resources::error::to_df;
@@ -28,12 +30,13 @@ use std::sync::Arc;
 pub(super) fn key_expr(expr: Expr, ty: Oid, env: &Arc<QueryEnv>) -> Result<Expr> {
     Ok(match key_class(ty, &env.catalog)? {
         KeyClass::Native => expr,
-        KeyClass::Encoded => key_function(ty).call(vec![expr]),
+        KeyClass::Encoded => key_function(ty, env).call(vec![expr]),
     })
 }
 
-pub(super) fn key_function(ty: Oid) -> ScalarUDF {
-    ScalarUDF::new_from_impl(KeyFunction::new(ty))
+pub(super) fn key_function(ty: Oid, env: &QueryEnv) -> ScalarUDF {
+    let (locale, signature) = (env.catalog.locale().clone(), Signature::any(1, Volatility::Immutable));
+    ScalarUDF::new_from_impl(KeyFunction { ty, locale, signature })
 }
 
 /// The type whose keys a function computes, if it is such a function.
@@ -58,14 +61,12 @@ pub(super) fn is_key(expr: &Arc<dyn PhysicalExpr>) -> bool {
 #[derive(Debug)]
 struct KeyFunction {
     ty: Oid,
+    /// It says which letters `citext` has.
+    locale: DatabaseLocale,
     signature: Signature,
 }
 
 impl KeyFunction {
-    fn new(ty: Oid) -> KeyFunction {
-        KeyFunction { ty, signature: Signature::any(1, Volatility::Immutable) }
-    }
-
     fn keys(&self, array: &ArrayRef) -> Result<ArrayRef> {
         if let Some(floats) = array.as_primitive_opt::<Float64Type>() {
             return Ok(Arc::new(floats.unary::<_, Int64Type>(float_key)));
@@ -82,14 +83,14 @@ impl KeyFunction {
     fn encoded(&self, array: &ArrayRef) -> Result<ArrayRef> {
         let reader = ColumnReader::new(array, self.ty)?;
         let mut builder = BinaryViewBuilder::with_capacity(array.len());
-        let (mut key, mut bytes) = (vec![], 0);
+        let (mut key, mut bytes, ctype) = (vec![], 0, self.locale.collation().ctype);
         for row in 0..array.len() {
             super::slice::check_column(row, bytes)?;
             match reader.get(row)? {
                 Datum::Null => builder.append_null(),
                 value => {
                     key.clear();
-                    push_value(&value, self.ty, &mut key)?;
+                    push_value(&*fold_citext(self.ty, &value, || ctype)?, self.ty, &mut key)?;
                     builder.append_value(&key);
                     bytes += key.len();
                 }

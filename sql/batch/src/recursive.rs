@@ -22,7 +22,7 @@ use datafusion::physical_plan::metrics::MetricsSet;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, Distribution, ExecutionPlan, PlanProperties};
 use futures::{StreamExt, stream};
 use rustc_hash::FxHashSet;
-use sql_plan::plan::row_key;
+use sql_plan::plan::group_key;
 use sql_runtime::resources::error::{from_df, to_df};
 use sql_types::Result;
 use std::cmp::Ordering;
@@ -236,7 +236,7 @@ impl Rounds {
             let values = readers.iter().map(|r| r.get(row)).collect::<Result<Vec<_>>>()?;
             let typed: Vec<_> = self.step.columns.iter().map(|c| c.ty.oid).zip(&values).collect();
             let mut key = vec![];
-            row_key(&typed, &mut key)?;
+            group_key(&typed, &self.step.env.catalog, &mut key)?;
             key.shrink_to_fit();
             let (size, is_new) = (key.len() + 2 * size_of_val(&key), self.seen.insert(key));
             bytes += if is_new { size } else { 0 };

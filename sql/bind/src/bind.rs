@@ -358,10 +358,9 @@ pub fn bind_expr_text(
     table: Option<&TableDescriptor>,
     want: Option<TypeRef>,
 ) -> Result<Expr> {
-    sql_syntax::with_expression(text, |tree| {
-        let (binder, expr) = over_table(cx, text, tree, table, Naming::StoredExpr(&[]))?;
-        settled(binder, expr, want)
-    })
+    let tree = &sql_syntax::expression(text)?;
+    let (binder, expr) = over_table(cx, text, tree, table, Naming::StoredExpr(&[]))?;
+    settled(binder, expr, want)
 }
 
 /// As `bind_expr_text`, for an expression already parsed out of `text`.
@@ -383,12 +382,10 @@ pub fn bind_shown(
     table: Option<&TableDescriptor>,
     want: Option<TypeRef>,
 ) -> Result<Expr> {
-    sql_syntax::with_expression(text, |tree| {
-        let binder = Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, text);
-        let (binder, expr) =
-            expr_over(Binder { names: Naming::Shown, as_written: true, ..binder }, tree, table)?;
-        settled(binder, expr, want)
-    })
+    let tree = &sql_syntax::expression(text)?;
+    let binder = Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, text);
+    let (binder, expr) = expr_over(Binder { names: Naming::Shown, as_written: true, ..binder }, tree, table)?;
+    settled(binder, expr, want)
 }
 
 /// As `bind_expr_text`, but user-defined functions are called, not inlined.
@@ -398,10 +395,9 @@ pub fn bind_with_calls(
     table: Option<&TableDescriptor>,
     want: Option<TypeRef>,
 ) -> Result<Expr> {
-    sql_syntax::with_expression(text, |tree| {
-        let (binder, expr) = over_table(cx, text, tree, table, Naming::Shown)?;
-        settled(binder, expr, want)
-    })
+    let tree = &sql_syntax::expression(text)?;
+    let (binder, expr) = over_table(cx, text, tree, table, Naming::Shown)?;
+    settled(binder, expr, want)
 }
 
 /// User-defined functions that a stored expression calls, each with the position of its name.
@@ -410,13 +406,12 @@ pub fn functions_called(
     text: &str,
     table: Option<&TableDescriptor>,
 ) -> Result<Vec<(usize, Oid)>> {
-    sql_syntax::with_expression(text, |tree| {
-        let (binder, _) = over_table(cx, text, tree, table, Naming::Noted(RefCell::default()))?;
-        match binder.names {
-            Naming::Noted(noted) => Ok(noted.into_inner().functions),
-            _ => Err(SqlError::internal("names not noted")),
-        }
-    })
+    let tree = &sql_syntax::expression(text)?;
+    let (binder, _) = over_table(cx, text, tree, table, Naming::Noted(RefCell::default()))?;
+    match binder.names {
+        Naming::Noted(noted) => Ok(noted.into_inner().functions),
+        _ => Err(SqlError::internal("names not noted")),
+    }
 }
 
 fn settled(mut binder: Binder<'_>, expr: Expr, want: Option<TypeRef>) -> Result<Expr> {
@@ -472,16 +467,15 @@ pub fn bind_predicate(
         PredicateKind::Check => ("CHECK", "check constraint"),
         PredicateKind::Predicate => ("WHERE", "index predicate"),
     };
-    sql_syntax::with_expression(text, |tree| {
-        let (mut binder, expr) = over_table(cx, text, tree, Some(table), Naming::StoredExpr(&[]))?;
-        let mut has_subquery = false;
-        expr.walk(&mut |e| has_subquery |= matches!(e.kind, ExprKind::Subquery(_)));
-        if has_subquery {
-            let message = format!("cannot use subquery in {place}");
-            return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
-        }
-        binder.boolean(expr, clause)
-    })
+    let tree = &sql_syntax::expression(text)?;
+    let (mut binder, expr) = over_table(cx, text, tree, Some(table), Naming::StoredExpr(&[]))?;
+    let mut has_subquery = false;
+    expr.walk(&mut |e| has_subquery |= matches!(e.kind, ExprKind::Subquery(_)));
+    if has_subquery {
+        let message = format!("cannot use subquery in {place}");
+        return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+    }
+    binder.boolean(expr, clause)
 }
 
 /// Binds a stored, session-independent expression: an index column or an index predicate.
@@ -542,6 +536,22 @@ pub fn bind_operator(catalog: &CatalogSnapshot, name: &str, ty: TypeRef) -> Resu
     })
 }
 
+/// Finds the built-in operator over two values of a type. `bind_operator` may call another one, over their collation keys.
+pub fn find_operator(
+    catalog: &CatalogSnapshot,
+    name: &str,
+    ty: Oid,
+) -> Result<&'static sql_types::registry::OperatorRow> {
+    neutrally(catalog, None, |cx| {
+        Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, "").find_operator(
+            name,
+            Some(ty),
+            ty,
+            None,
+        )
+    })
+}
+
 /// `$1` assigned to another type; `None`: there is no such cast.
 pub fn bind_assignment(
     catalog: &CatalogSnapshot,
@@ -563,8 +573,7 @@ pub fn bind_trigger_condition(
     table: &TableDescriptor,
     text: &str,
 ) -> Result<Expr> {
-    let bind = |tree: &ast::Expr| over_change(catalog, table, text, tree, Oid::NONE, true);
-    let query = sql_syntax::with_expression(text, bind)?;
+    let query = over_change(catalog, table, text, &sql_syntax::expression(text)?, Oid::NONE, true)?;
     let only = query.targets.into_iter().next();
     only.map(|target| target.expr).ok_or_else(|| SqlError::internal("a predicate is missing"))
 }

@@ -1,24 +1,85 @@
 //! `citext`: texts that compare without regard to case. Patterns over them ignore case too, unless their options say `c`.
 //!
-//! The operators know only ASCII letters. In a database with others, the binder compares collation keys instead.
+//! The order of the type (`types::compare`) knows only ASCII letters, but the database's locale may have others. So code that
+//! compares these values calls `fold_citext` first, or gets collation keys from the binder.
 
 use super::args::{self, int4, int8};
-use super::compare::pick;
 use super::set::{Rows, SetTable};
 use super::{KernelContext, Table, collation, hash, regexp, text};
-use sql_types::types::{Datum, compare};
+use sql_types::types::locale::{Collation, Locale};
+use sql_types::types::{ArrayValue, Datum, compare};
 use sql_types::{Oid, Result};
+use std::borrow::Cow;
 use std::cmp::Ordering;
+use std::sync::Arc;
 
-/// An operator over the order.
+/// Returns a value with each `citext` in it in lower case, so that values that are equal under the database's locale compare equal.
+/// `ctype` returns that locale, and is called only for a value that has a `citext`.
+pub fn fold_citext<'v, 'l>(
+    ty: Oid,
+    value: &'v Datum,
+    ctype: impl FnOnce() -> Locale<'l>,
+) -> Result<Cow<'v, Datum>> {
+    if has_citext(ty, value) { folded(ty, value, ctype()).map(Cow::Owned) } else { Ok(Cow::Borrowed(value)) }
+}
+
+fn has_citext(ty: Oid, value: &Datum) -> bool {
+    match value {
+        Datum::Text(_) => ty == Oid::CITEXT,
+        Datum::Array(array) => array.items.iter().any(|item| has_citext(array.element, item)),
+        Datum::Record(fields) => fields.iter().any(|(ty, field)| has_citext(*ty, field)),
+        _ => false,
+    }
+}
+
+fn folded(ty: Oid, value: &Datum, ctype: Locale<'_>) -> Result<Datum> {
+    sql_types::stack::check()?;
+    Ok(match value {
+        Datum::Text(_) if ty == Oid::CITEXT => Datum::text(collation::lower(value, ctype)?),
+        Datum::Array(array) => {
+            let items = array.items.iter().map(|item| folded(array.element, item, ctype));
+            let (element, dims) = (array.element, array.dims.clone());
+            Datum::Array(Arc::new(ArrayValue { element, dims, items: items.collect::<Result<_>>()? }))
+        }
+        Datum::Record(fields) => {
+            let fields = fields.iter().map(|(ty, field)| Ok((*ty, folded(*ty, field, ctype)?)));
+            Datum::record(fields.collect::<Result<_>>()?)
+        }
+        _ => value.clone(),
+    })
+}
+
+/// Compares two values of a type by their bytes, after `fold_citext`.
+pub(crate) fn compare_folded(cx: &KernelContext<'_>, ty: Oid, a: &Datum, b: &Datum) -> Result<Ordering> {
+    let ctype = || cx.default_collation().ctype;
+    Ok(compare(ty, &*fold_citext(ty, a, ctype)?, &*fold_citext(ty, b, ctype)?))
+}
+
+/// The order of `citext_cmp`, which follows the collation.
+fn by_collation(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Ordering> {
+    if cx.collation.is_none() && cx.default_collation() == Collation::C {
+        return Ok(compare(Oid::CITEXT, &args[0], &args[1]));
+    }
+    let key =
+        |value| collation::key_of(cx, Oid::CITEXT, value, cx.collation.unwrap_or(Oid::DEFAULT_COLLATION));
+    Ok(compare(Oid::BYTEA, &key(&args[0])?, &key(&args[1])?))
+}
+
+/// The order of `citext_pattern_cmp`.
+fn by_bytes(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Ordering> {
+    compare_folded(cx, Oid::CITEXT, &args[0], &args[1])
+}
+
+/// An operator over one of these orders.
 macro_rules! operator {
-    ($name:literal, $test:ident) => {
-        ($name, |_, args| Ok(Datum::Bool(compare(Oid::CITEXT, &args[0], &args[1]).$test())))
+    ($name:literal, $order:ident, $test:ident) => {
+        ($name, |cx, args| Ok(Datum::Bool($order(cx, args)?.$test())))
     };
 }
 
-fn three_way(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
-    Ok(Datum::Int4(compare(Oid::CITEXT, &args[0], &args[1]) as i32))
+/// Returns the first argument if it has this order to the second, and otherwise the second.
+fn pick(cx: &KernelContext<'_>, args: &[Datum], wanted: Ordering) -> Result<Datum> {
+    Ok(args[usize::from(by_collation(cx, args)? != wanted)].clone())
 }
 
 fn lower(cx: &KernelContext<'_>, value: &Datum) -> Result<Datum> {
@@ -72,20 +133,20 @@ fn translate(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
 }
 
 pub(crate) const TABLE: Table = &[
-    operator!("citext_eq", is_eq),
-    operator!("citext_ne", is_ne),
-    operator!("citext_lt", is_lt),
-    operator!("citext_le", is_le),
-    operator!("citext_gt", is_gt),
-    operator!("citext_ge", is_ge),
-    operator!("citext_pattern_lt", is_lt),
-    operator!("citext_pattern_le", is_le),
-    operator!("citext_pattern_gt", is_gt),
-    operator!("citext_pattern_ge", is_ge),
-    ("citext_cmp", three_way),
-    ("citext_pattern_cmp", three_way),
-    ("citext_smaller", |_, args| Ok(pick(Oid::CITEXT, args, Ordering::Less))),
-    ("citext_larger", |_, args| Ok(pick(Oid::CITEXT, args, Ordering::Greater))),
+    operator!("citext_eq", by_collation, is_eq),
+    operator!("citext_ne", by_collation, is_ne),
+    operator!("citext_lt", by_collation, is_lt),
+    operator!("citext_le", by_collation, is_le),
+    operator!("citext_gt", by_collation, is_gt),
+    operator!("citext_ge", by_collation, is_ge),
+    operator!("citext_pattern_lt", by_bytes, is_lt),
+    operator!("citext_pattern_le", by_bytes, is_le),
+    operator!("citext_pattern_gt", by_bytes, is_gt),
+    operator!("citext_pattern_ge", by_bytes, is_ge),
+    ("citext_cmp", |cx, args| Ok(Datum::Int4(by_collation(cx, args)? as i32))),
+    ("citext_pattern_cmp", |cx, args| Ok(Datum::Int4(by_bytes(cx, args)? as i32))),
+    ("citext_smaller", |cx, args| pick(cx, args, Ordering::Less)),
+    ("citext_larger", |cx, args| pick(cx, args, Ordering::Greater)),
     ("citext_hash", |cx, args| Ok(Datum::Int4(hash::hash(&lower(cx, &args[0])?, 0)? as u32 as i32))),
     ("citext_hash_extended", |cx, args| {
         Ok(Datum::Int8(hash::hash(&lower(cx, &args[0])?, int8(&args[1])? as u64)? as i64))

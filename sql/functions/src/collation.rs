@@ -10,6 +10,7 @@ mod nested;
 pub(crate) use nested::{field_key, keyed as sort_key};
 
 use super::args::{array, bytes, oid, text};
+use super::citext::compare_folded;
 use super::locale::Language;
 use super::pattern::like;
 use super::{KernelContext, Table};
@@ -72,7 +73,7 @@ fn array_key(cx: &KernelContext<'_>, array: &ArrayValue, collation: Oid) -> Resu
 }
 
 /// The key of a text of type `ty`, or of an array of texts.
-fn key_of(cx: &KernelContext<'_>, ty: Oid, value: &Datum, collation: Oid) -> Result<Datum> {
+pub(super) fn key_of(cx: &KernelContext<'_>, ty: Oid, value: &Datum, collation: Oid) -> Result<Datum> {
     if let Datum::Array(array) = value {
         return array_key(cx, array, collation);
     }
@@ -116,8 +117,12 @@ fn key_with_text(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     Ok(Datum::Bytes([bytes(&key(cx, args)?)?, &[0], text(&args[0])?.as_bytes()].concat().into()))
 }
 
-/// `collated_eq(text, text)`.
+/// `collated_eq(a, b)` of texts or arrays of texts, or of rows whose fields have deterministic collations.
 fn equal(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let ty = cx.arg_type(0);
+    if nested::is_row(cx, cx.io().array_element(ty).unwrap_or(ty)) {
+        return Ok(Datum::Bool(compare_folded(cx, ty, &args[0], &args[1])?.is_eq()));
+    }
     let key =
         |at: usize| key_of(cx, cx.arg_type(at), &args[at], cx.collation.unwrap_or(Oid::DEFAULT_COLLATION));
     Ok(Datum::Bool(bytes(&key(0)?)? == bytes(&key(1)?)?))

@@ -67,6 +67,7 @@ mod vector;
 mod xml;
 
 pub use aggregate::{AggregateKernel, AggregateState, Hypothetical, aggregate, hypothetical};
+pub use citext::fold_citext;
 pub use context::{Caller, KernelContext, ScalarFn};
 pub use hash::{PARTITION_SEED, combine_hashes, is_hashable, partition_hash, typed_hash};
 pub use locale::check_locale;

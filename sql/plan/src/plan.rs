@@ -119,7 +119,7 @@ pub use nested::{
     NestedSubPlan, NestedTable, PinnedFilter, Question, Sizes, StepKind, SubPlanKind, WindowPlan,
 };
 pub use operand::{Bound, Derivation, End, ZONE_CHANGE_DAYS};
-pub use order::{CallOrder, compare_keys, hash_key, row_key};
+pub use order::{CallOrder, compare_keys, group_key, hash_key, row_key};
 pub use partition_tree_read::{ChildTableRead, PartitionTreeRead, in_child_table};
 pub use partition_tree_select::PartitionTreeSelect;
 pub use partitionwise::{FirstRows, Partitionwise};

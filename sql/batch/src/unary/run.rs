@@ -15,7 +15,7 @@ use datafusion::scalar::ScalarValue;
 use futures::StreamExt;
 use sql_plan::expr::set_function::SideBySide;
 use sql_plan::expr::side_by_side;
-use sql_plan::plan::{BlockSample, row_key};
+use sql_plan::plan::{BlockSample, group_key};
 use sql_runtime::resources::error::from_df;
 use sql_types::types::Datum;
 use sql_types::{Result, SqlError, SqlState};
@@ -183,7 +183,7 @@ impl Running {
             let values = readers.iter().map(|r| r.get(row)).collect::<Result<Vec<_>>>()?;
             let typed: Vec<_> = self.recipe.reads.iter().map(|(_, ty)| *ty).zip(&values).collect();
             let mut key = vec![];
-            row_key(&typed, &mut key)?;
+            group_key(&typed, &self.recipe.env.catalog, &mut key)?;
             if self.before.as_ref() != Some(&key) {
                 selected.push(row as u32);
                 self.before = Some(key);

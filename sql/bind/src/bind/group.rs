@@ -9,7 +9,7 @@ use super::coerce::place;
 use super::scope::{Clause, Level};
 use super::walk::{children, find, has_subquery, same};
 use sql_catalog::catalog::builtin::rows_of;
-use sql_catalog::catalog::{Descriptor, virtual_table_by_oid};
+use sql_catalog::catalog::{CatalogSnapshot, Descriptor, virtual_table_by_oid};
 use sql_catalog::ir::{ColumnRef, Distinct, Expr, ExprKind, FromKind, Offset, Query, rewrite};
 use sql_syntax::rewrite::{DISTINCT_SETS, mark_of};
 use sql_types::types::Datum;
@@ -182,6 +182,7 @@ impl Binder<'_> {
             return Ok(());
         }
         let (has_aggregates, is_stored) = (self.level().has_aggregates, self.is_stored());
+        let catalog = self.catalog;
         let query = &self.level().query;
         check_grouping_calls(query)?;
         if has_aggregates && query.ranges.iter().any(|r| matches!(r.kind, FromKind::WorkTable { .. })) {
@@ -196,7 +197,7 @@ impl Binder<'_> {
             _ => &[],
         };
         for expr in over_groups(query).chain(distinct_on) {
-            if let Some((column, at)) = ungrouped(expr, query, &mut |_| {}) {
+            if let Some((column, at)) = ungrouped(catalog, expr, query, &mut |_| {}) {
                 let name = column_label(column, query);
                 let message = format!(
                     "column \"{name}\" must appear in the GROUP BY clause or be used in an aggregate function"
@@ -204,7 +205,7 @@ impl Binder<'_> {
                 return Err(place(SqlError::new(SqlState::GROUPING_ERROR, message), at));
             }
             if !is_stored && has_subquery(expr) {
-                check_subqueries(expr, query)?;
+                check_subqueries(catalog, expr, query)?;
             }
         }
         Ok(())
@@ -287,9 +288,10 @@ fn column_label(column: ColumnRef, query: &Query) -> String {
 }
 
 /// The subqueries of an output may read only what has one value for the group.
-fn check_subqueries(output: &Expr, query: &Query) -> Result<()> {
+fn check_subqueries(catalog: &CatalogSnapshot, output: &Expr, query: &Query) -> Result<()> {
     let columns = split::ungrouped_columns(output, &query.group_by)?;
-    let Some((column, at)) = columns.into_iter().find(|(c, _)| grouped_key(*c, query).is_none()) else {
+    let Some((column, at)) = columns.into_iter().find(|(c, _)| grouped_key(catalog, *c, query).is_none())
+    else {
         return Ok(());
     };
     let message =
@@ -307,14 +309,14 @@ fn over_groups(query: &Query) -> impl Iterator<Item = &Expr> {
 }
 
 /// The primary keys that a query relies on to select ungrouped columns, excluding those used inside views.
-pub fn keys_relied_on(query: &Query) -> BTreeSet<Oid> {
+pub fn keys_relied_on(catalog: &CatalogSnapshot, query: &Query) -> BTreeSet<Oid> {
     let mut keys = BTreeSet::new();
     let mut view_depth = None;
     query.for_each_query(0, &mut |query, depth| {
         view_depth = view_depth.filter(|view| depth > *view).or(query.view.as_ref().map(|_| depth));
         if query.aggregated && view_depth.is_none() {
             for expr in over_groups(query) {
-                ungrouped(expr, query, &mut |key| keys.extend([key]));
+                ungrouped(catalog, expr, query, &mut |key| keys.extend([key]));
             }
         }
     });
@@ -391,24 +393,29 @@ fn cube(parts: &[Vec<u32>]) -> Vec<Vec<u32>> {
 
 /// The first column of the query itself that is neither grouped by nor inside an aggregate. `rely` is called with each primary
 /// key on which such a column functionally depends.
-fn ungrouped(expr: &Expr, query: &Query, rely: &mut dyn FnMut(Oid)) -> Option<(ColumnRef, Offset)> {
+fn ungrouped(
+    catalog: &CatalogSnapshot,
+    expr: &Expr,
+    query: &Query,
+    rely: &mut dyn FnMut(Oid),
+) -> Option<(ColumnRef, Offset)> {
     if query.group_by.iter().any(|g| same(g, expr)) {
         return None;
     }
     match &expr.kind {
-        ExprKind::Aggregate(call) => call.direct.iter().find_map(|arg| ungrouped(arg, query, rely)),
+        ExprKind::Aggregate(call) => call.direct.iter().find_map(|arg| ungrouped(catalog, arg, query, rely)),
         ExprKind::Grouping(_) => None,
         ExprKind::Column(c) if c.levels_up == 0 => {
-            let Some(key) = grouped_key(*c, query) else { return Some((*c, expr.at)) };
+            let Some(key) = grouped_key(catalog, *c, query) else { return Some((*c, expr.at)) };
             rely(key);
             None
         }
-        _ => children(expr).into_iter().find_map(|c| ungrouped(c, query, rely)),
+        _ => children(expr).into_iter().find_map(|c| ungrouped(catalog, c, query, rely)),
     }
 }
 
 /// A column is functionally dependent if the grouping keys include its table's whole primary key. Returns that key's index.
-fn grouped_key(column: ColumnRef, query: &Query) -> Option<Oid> {
+fn grouped_key(catalog: &CatalogSnapshot, column: ColumnRef, query: &Query) -> Option<Oid> {
     let is_grouped = |is_key: &dyn Fn(i16) -> bool| {
         (0_u32..).zip(&query.group_by).any(|(at, g)| {
             let in_all_sets = query.grouping_sets.iter().flatten().all(|set| set.contains(&at));
@@ -420,8 +427,8 @@ fn grouped_key(column: ColumnRef, query: &Query) -> Option<Oid> {
     let entry = query.ranges.get(column.range.0 as usize)?;
     // Under row security a subquery stands for the table.
     let (table, secured) = match &entry.kind {
-        FromKind::Virtual(catalog) => {
-            let (index, names) = primary_key_of(*catalog)?;
+        FromKind::Virtual(relation) => {
+            let (index, names) = primary_key_of(*relation)?;
             let is_named =
                 |number: i16, name: &str| entry.columns.iter().any(|c| c.number == number && c.name == name);
             return names.iter().all(|name| is_grouped(&|number| is_named(number, name))).then_some(index);
@@ -438,8 +445,13 @@ fn grouped_key(column: ColumnRef, query: &Query) -> Option<Oid> {
         }
     };
     let grouped = |number: i16| is_grouped(&|own| table_column(own) == Some(number));
-    (!table.key_columns.is_empty() && table.key_columns.iter().all(|n| grouped(*n)))
-        .then_some(table.primary_key)
+    if !table.key_columns.is_empty() {
+        return table.key_columns.iter().all(|number| grouped(*number)).then_some(table.primary_key);
+    }
+    // The key may be an index beside the rows, as one on `citext` is.
+    let key = catalog.indexes_of(table.oid).find(|index| index.primary)?;
+    let is_unique = !key.deferral.is_deferrable() && !key.without_overlaps;
+    (is_unique && key.columns.iter().all(|part| grouped(part.column))).then_some(key.oid)
 }
 
 /// Returns the index and the columns of a system catalog's primary key. Their numbers depend on the version, so it names them.

@@ -271,7 +271,7 @@ impl Binder<'_> {
         let Some((_, of_keys)) =
             BY_COLLATION.iter().chain(&OVER_KEYED_VALUES).find(|(function, _)| *function == found.row.oid)
         else {
-            if found.row.name == "mode" && self.are_inexact(&values) {
+            if found.row.name == "mode" && self.are_nondeterministic(&values) {
                 return Err(SqlError::not_built("mode() under a nondeterministic collation"));
             }
             return self.aggregate(found.of(Callee::own), values, shape, call, at);
@@ -312,7 +312,8 @@ impl Binder<'_> {
         self.check_function(row, args)?;
         let Some((_, by_collation)) = BY_COLLATION.iter().find(|(function, _)| *function == row.oid) else {
             self.reject_bytes(row, args)?;
-            if takes_pattern(row) || matches!(row.name, "array_sort" | "casefold") {
+            let is_citext = row.args.first() == Some(&Oid::CITEXT);
+            if takes_pattern(row) || is_citext || matches!(row.name, "array_sort" | "casefold") {
                 self.pass_collation(args);
             }
             let searches =

@@ -214,7 +214,7 @@ impl Binder<'_> {
         self.join_sides(SetOpKind::Union, union.all, first, second)?;
         if !union.all {
             let targets = self.level().query.targets.clone();
-            self.reject_inexact("a recursive UNION", targets.iter().map(|target| &target.expr))?;
+            self.reject_nondeterministic("a recursive UNION", targets.iter().map(|target| &target.expr))?;
         }
         let mut columns = renamed(with_item, output_columns(&self.level().query))?;
         columns.truncate(own.len());

@@ -1,10 +1,10 @@
 //! Lookup of built-in and user-defined collations.
 
 use super::keys::element_of;
-use super::{CatalogSnapshot, CollationDescriptor, DatabaseLocale, Descriptor, TypeDefinition};
+use super::{CatalogSnapshot, CollationDescriptor, DatabaseLocale, Descriptor};
 use sql_types::registry::Registry;
 use sql_types::types::TypeRef;
-use sql_types::types::locale::{Collation, Ctype, Locale};
+use sql_types::types::locale::{Collation, Locale};
 use sql_types::{Oid, Result, SqlError};
 use std::sync::LazyLock;
 
@@ -44,10 +44,14 @@ impl CatalogSnapshot {
         (oid >= Oid::FIRST_USER || differs()).then_some(oid)
     }
 
+    pub fn is_nondeterministic(&self, collation: Oid) -> bool {
+        self.collation(collation).is_some_and(|it| !it.deterministic)
+    }
+
     /// The collation of a text or array type whose values can be equal with different bytes, beyond what the type itself knows: a
     /// nondeterministic one, or that of `citext` where the database has letters beyond ASCII.
     pub fn inexact_collation(&self, ty: TypeRef) -> Option<Oid> {
-        if self.collation(ty.collation).is_some_and(|it| !it.deterministic) {
+        if self.is_nondeterministic(ty.collation) {
             return Some(ty.collation);
         }
         let is_citext = ty.collation != Oid::NONE && self.holds_citext(ty);
@@ -92,43 +96,11 @@ impl CatalogSnapshot {
         !self.collations.is_empty() || self.extensions.contains_key("citext")
     }
 
-    /// 0A000 for something that cannot have values of a type with an [inexact collation](Self::inexact_collation).
-    pub fn inexact_not_built(&self, what: &str, ty: TypeRef) -> SqlError {
-        let values = match self.holds_citext(ty) {
-            true => "citext in a database whose locale is not C",
-            false => "a nondeterministic collation",
-        };
-        SqlError::not_built(format!("{what} with {values}"))
-    }
-
-    pub fn reject_inexact(&self, what: &str, ty: TypeRef) -> Result<()> {
-        self.inexact_collation(ty).map_or(Ok(()), |_| Err(self.inexact_not_built(what, ty)))
-    }
-
-    /// Whether an object has a locale or a collation that older builds would take for C, or for deterministic.
-    pub fn uses_locales(&self, object: &Descriptor) -> bool {
-        let is_new = |it: Collation<'_>| it != Collation::C && !matches!(it.collate, Locale::Icu(_));
-        let uses = |oid: Oid| {
-            oid != Oid::DEFAULT_COLLATION
-                && self.collation(oid).is_some_and(|it| is_new(it) || !it.deterministic)
-        };
-        match object {
-            Descriptor::Database(database) => {
-                database.locale.collation() != Collation::C || database.locale.ctype() != Ctype::Ascii
-            }
-            Descriptor::Collation(collation) => is_new(collation.collation()),
-            Descriptor::Table(table) => table.columns.iter().any(|column| uses(column.ty.collation)),
-            Descriptor::ShadowTable(shadow) => {
-                shadow.table.columns.iter().any(|column| uses(column.ty.collation))
-            }
-            Descriptor::Composite(composite) => {
-                composite.columns.iter().any(|column| uses(column.ty.collation))
-            }
-            Descriptor::Index(index) => index.columns.iter().any(|column| uses(column.collation)),
-            Descriptor::Type(ty) => {
-                matches!(&ty.definition, TypeDefinition::Domain(domain) if uses(domain.base.collation))
-            }
-            _ => false,
+    /// Fails with 0A000 if a type has a nondeterministic collation, which the feature `what` does not support.
+    pub fn reject_nondeterministic(&self, what: &str, ty: TypeRef) -> Result<()> {
+        match self.is_nondeterministic(ty.collation) {
+            true => Err(SqlError::not_built(format!("{what} with a nondeterministic collation"))),
+            false => Ok(()),
         }
     }
 

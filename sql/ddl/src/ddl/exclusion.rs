@@ -5,9 +5,8 @@ use super::index::{self, NewIndex, access_method, current, included, index_colum
 use super::names::{fold, made_up};
 use super::stored::StoredText;
 use super::{change, foreign_key, rewrite};
-use sql_bind::bind::bind_operator;
+use sql_bind::bind::find_operator;
 use sql_catalog::catalog::{AccessMethod, IndexColumn, IndexDescriptor, TableDescriptor};
-use sql_catalog::ir::ExprKind;
 use sql_exec::write::exclusion::Candidate;
 use sql_plan::expr::CallContext;
 use sql_plan::expr::EvalContext;
@@ -148,13 +147,8 @@ fn operator(
         ExcludeConstraintOperator::PGOperator(parts) => parts.last().map_or("", String::as_str),
     };
     let name = if name == "!=" { "<>" } else { name };
-    cx.txn.catalog().snapshot().reject_inexact("an exclusion constraint", ty)?;
-    let bound = bind_operator(cx.txn.catalog().snapshot(), name, ty)?;
-    let ExprKind::Call { operator, .. } = bound.kind else {
-        return Err(SqlError::internal("an operator that is no call"));
-    };
-    let row = Registry::get().operator(operator);
-    let row = row.ok_or_else(|| SqlError::internal("an operator without its row"))?;
+    cx.txn.catalog().snapshot().reject_nondeterministic("an exclusion constraint", ty)?;
+    let row = find_operator(cx.txn.catalog().snapshot(), name, ty.oid)?;
     let rejected =
         |message, detail| Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message).with_detail(detail));
     if row.commutator != row.oid {
@@ -163,7 +157,7 @@ fn operator(
     }
     let (knows, family) = match operator_family(cx.txn.catalog().snapshot(), method, ty.oid) {
         Some(family) if family.is_of_btree_gist() => (matches!(name, "=" | "<>"), family.name),
-        Some(family) => (family.has(operator), family.name),
+        Some(family) => (family.has(row.oid), family.name),
         None => (matches!(name, "=" | "<>"), String::new()),
     };
     if !knows {
@@ -171,7 +165,7 @@ fn operator(
         let detail = "The exclusion operator must be related to the index operator class for the constraint.";
         return rejected(message, detail);
     }
-    Ok(operator)
+    Ok(row.oid)
 }
 
 fn shown(row: &OperatorRow) -> String {

@@ -342,7 +342,7 @@ pub(super) fn reject_other_types(
         if catalog.inexact_collation(types[0]) != catalog.inexact_collation(types[1]) {
             types
                 .into_iter()
-                .try_for_each(|ty| catalog.reject_inexact("only one side of a foreign key", ty))?;
+                .try_for_each(|ty| catalog.reject_nondeterministic("only one side of a foreign key", ty))?;
         }
         let both = |of: &[Oid]| of.contains(&a_base) && of.contains(&b_base);
         // Each may refer to those after it, as it is cast to them implicitly.

@@ -11,6 +11,7 @@ use super::table::set_layout;
 use super::volatility::stored_may_change;
 use super::{
     change, check, composite, exclusion, foreign_key, index, online, partition, rewrite, sequence, stored,
+    unique_key,
 };
 use sql_bind::bind::{Names, TextKind, bind_stored_expr, same_expr, stored_mentions};
 use sql_catalog::catalog::{Bindings, CheckConstraint, Descriptor, ShadowTableDescriptor, TableDescriptor};
@@ -146,11 +147,13 @@ async fn alter_one(cx: &mut ExecContext<'_>, oid: Oid, changes: &[ColumnChange<'
         change::exclude_users(cx, &old.table).await?;
         return change::replace(cx, Descriptor::Table(table)).await.map(|()| vec![]);
     }
+    let leaves_key = unique_key::detach_inexact_key(cx, &mut table).await?;
     table.layouts.clear();
     set_layout(&mut table);
     keep_implicit_casts(cx, &old.table, &mut table).await?;
     index::add_collation_keys(cx, &old.table, &table).await?;
     if let [Conversion { at, text, value: Ok(expr), is_wider }] = &conversions[..]
+        && !leaves_key
         && may_succeed(cx, &old.table, *at, expr, *is_wider)
         && is_same_for_all(cx, &old.table, text, expr, table.columns[*at].ty)
         && has_immutable_checks(cx, &table, *at)

@@ -193,15 +193,32 @@ pub(super) async fn primary_key(
         schema: table.schema,
         table: table.oid,
         number: 0,
-        collation_keys: false,
-        stores_included: false,
         ..new
     };
+    let index = index.rebuilt(&table, cx.txn.catalog().snapshot());
     table.primary_key = oid;
     tables::set_layout(&mut table);
     change::create(cx, Descriptor::Index(index)).await?;
     rewrite::rewrite_rows(cx, &old, table, &[]).await?;
     Ok(oid)
+}
+
+/// Turns the primary key into an index beside the rows, if one of its columns is about to get a type that a row key cannot hold.
+/// Returns whether it did. The caller must then rewrite the rows as `table` says.
+pub(super) async fn detach_inexact_key(
+    cx: &mut ExecContext<'_>,
+    table: &mut TableDescriptor,
+) -> Result<bool> {
+    let catalog = cx.txn.catalog().shared().clone();
+    let mut columns = table.key_columns.iter().filter_map(|number| table.column(*number));
+    let is_inexact = columns.any(|column| InexactKey::of(catalog.base_type(column.ty), &catalog).is_some());
+    let Some(key) = catalog.index(table.primary_key).filter(|_| is_inexact) else { return Ok(false) };
+    change::exclude_users(cx, table).await?;
+    let key = IndexDescriptor { number: table.next_index_number, ..key.clone() }.rebuilt(table, &catalog);
+    table.next_index_number += 1;
+    table.primary_key = Oid::NONE;
+    table.key_columns.clear();
+    change::replace(cx, Descriptor::Index(key)).await.map(|()| true)
 }
 
 /// Drops a primary key: its rows move under row ids. The columns stay NOT NULL.

@@ -4,9 +4,10 @@
 
 use super::{AggregateKernel, AggregateState};
 use crate::args::float8;
+use crate::citext::compare_folded;
 use crate::{KernelContext, datetime};
 use sql_types::types::float::format_general;
-use sql_types::types::{ArrayValue, Datum, compare};
+use sql_types::types::{ArrayValue, Datum};
 use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 
@@ -97,7 +98,7 @@ impl AggregateState for Sorted {
 
     fn finish(&self, cx: &KernelContext<'_>) -> Result<Datum> {
         if self.final_fn == FinalFn::Mode {
-            return Ok(mode(cx, &self.values));
+            return mode(cx, &self.values);
         }
         match &self.direct {
             Datum::Null => Ok(Datum::Null),
@@ -155,16 +156,16 @@ fn between(a: &Datum, b: &Datum, part: f64) -> Result<Datum> {
     }
 }
 
-fn mode(cx: &KernelContext<'_>, values: &[Datum]) -> Datum {
+fn mode(cx: &KernelContext<'_>, values: &[Datum]) -> Result<Datum> {
     let ty = cx.result;
     let mut best: (usize, &Datum) = (0, &Datum::Null);
     let mut run = 0;
     for (at, value) in values.iter().enumerate() {
-        let same = at > 0 && compare(ty, &values[at - 1], value).is_eq();
+        let same = at > 0 && compare_folded(cx, ty, &values[at - 1], value)?.is_eq();
         run = if same { run + 1 } else { 1 };
         if run > best.0 {
             best = (run, &values[at + 1 - run]);
         }
     }
-    best.1.clone()
+    Ok(best.1.clone())
 }

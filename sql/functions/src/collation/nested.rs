@@ -106,7 +106,7 @@ pub(crate) fn keyed(cx: &KernelContext<'_>, ty: Oid, value: &Datum, collation: O
     })
 }
 
-fn is_row(cx: &KernelContext<'_>, ty: Oid) -> bool {
+pub(super) fn is_row(cx: &KernelContext<'_>, ty: Oid) -> bool {
     ty == Oid::RECORD || cx.caller.row_shape(ty).is_some()
 }
 

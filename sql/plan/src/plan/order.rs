@@ -2,6 +2,7 @@
 
 use sql_catalog::catalog::keys::element_of;
 use sql_catalog::catalog::{CatalogSnapshot, key_kind};
+use sql_functions::fold_citext;
 use sql_types::registry::Registry;
 use sql_types::types::scalar::is_oid_like;
 use sql_types::types::{Datum, TypeRef, format_type};
@@ -84,7 +85,13 @@ fn is_enum(ty: Oid, catalog: &CatalogSnapshot) -> bool {
     catalog.type_by_oid(ty).is_some_and(|ty| ty.enum_labels().is_some())
 }
 
-/// A key over several values, nulls equal: for DISTINCT, hash tables and set operations.
+/// Appends the key by which GROUP BY, DISTINCT and set operations compare several values. Nulls are equal.
+pub fn group_key(values: &[(Oid, &Datum)], catalog: &CatalogSnapshot, out: &mut Vec<u8>) -> Result<()> {
+    let ctype = || catalog.locale().collation().ctype;
+    values.iter().try_for_each(|(ty, value)| push_item(&*fold_citext(*ty, value, ctype)?, *ty, out))
+}
+
+/// As `group_key`, for sort keys and the operands of comparisons, where the binder has put collation keys in place of `citext`.
 pub fn row_key(values: &[(Oid, &Datum)], out: &mut Vec<u8>) -> Result<()> {
     values.iter().try_for_each(|(ty, value)| push_item(value, *ty, out))
 }

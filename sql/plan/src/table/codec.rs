@@ -12,7 +12,9 @@ use super::value::{any_from_key, from_key, from_row, key_round_trips, phys_kind,
 use super::vector_index::VectorIndex;
 use super::{nested, path_index};
 use sql_catalog::catalog::keys::key_kind_of;
-use sql_catalog::catalog::{CatalogSnapshot, Column, RowLayout, TableDescriptor, has_nested_key, storage_of};
+use sql_catalog::catalog::{
+    AccessMethod, CatalogSnapshot, Column, RowLayout, TableDescriptor, has_nested_key, storage_of,
+};
 use sql_types::types::{self, Datum, EnumLabels, Io, TypeRef};
 use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::{Arc, OnceLock};
@@ -160,7 +162,9 @@ impl TableCodec {
             .iter()
             .map(|number| {
                 let column = position(*number);
-                catalog.reject_inexact("changing the type of a primary key to one", types[column])?;
+                if catalog.inexact_collation(types[column]).is_some() {
+                    return Err(SqlError::not_built("a row key whose equal values can have different bytes"));
+                }
                 let ty = types[column].oid;
                 let kind = key_kind_of(ty, catalog).ok_or_else(|| no_key_encoding(ty))?;
                 Ok(KeyColumn { column, kind })
@@ -174,7 +178,8 @@ impl TableCodec {
             indexes.extend(std::iter::once(codec).chain(second));
         }
         let mut vector_indexes = vec![];
-        for index in catalog.indexes_of(table.oid).filter(|index| index.has_segments) {
+        let has_vectors = |method| matches!(method, AccessMethod::Hnsw | AccessMethod::IvfFlat);
+        for index in catalog.indexes_of(table.oid).filter(|index| has_vectors(index.method)) {
             vector_indexes.extend(VectorIndex::new(index, table, catalog)?.map(Arc::new));
         }
         // The shadow table's own codec has none.

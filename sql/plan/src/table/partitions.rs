@@ -14,9 +14,9 @@ use super::index_expr::IndexExpr;
 use crate::expr::{EvalContext, StoredCalls};
 use smallvec::SmallVec;
 use sql_catalog::catalog::{
-    CatalogSnapshot, IndexColumn, RangeEdge, TableDescriptor, domain_row, function_oid_name,
+    CatalogSnapshot, DatabaseLocale, IndexColumn, RangeEdge, TableDescriptor, domain_row, function_oid_name,
 };
-use sql_functions::{PARTITION_SEED, combine_hashes, typed_hash};
+use sql_functions::{PARTITION_SEED, combine_hashes, fold_citext, typed_hash};
 use sql_types::registry::Registry;
 use sql_types::types::{self, Datum, TypeRef};
 use sql_types::{Oid, Result, SqlError};
@@ -33,6 +33,8 @@ pub struct KeyPart {
     /// The function of a user-defined hash class, over a row with the value.
     hash: Option<IndexExpr>,
     has_own_equality: bool,
+    /// The locale by which bounds and keys are put in lower case, if they are `citext` and it has letters beyond ASCII.
+    citext_locale: Option<DatabaseLocale>,
 }
 
 /// The partitions directly below a partitioned table.
@@ -78,6 +80,14 @@ impl Partitions {
 
     /// The partition that takes a key; it may have partitions itself. Only a user-defined hash needs `eval`.
     pub fn find(&self, eval: Option<&EvalContext<'_>>, key: &[Datum]) -> Result<Option<Oid>> {
+        let folded: KeyValues;
+        let key = if self.parts.iter().any(|part| part.citext_locale.is_some()) {
+            folded =
+                self.parts.iter().zip(key).map(|(part, value)| part.folded(value)).collect::<Result<_>>()?;
+            &folded[..]
+        } else {
+            key
+        };
         let found = match &self.bounds {
             Bounds::List { null, .. } if key[0].is_null() => *null,
             Bounds::List { values, .. } => {
@@ -143,7 +153,15 @@ impl KeyPart {
             IndexExpr::new(&format!("{name}(value, {PARTITION_SEED})"), None, &domain_row(ty), catalog)
         });
         let has_own_equality = catalog.has_own_operators(column.class);
-        Ok(KeyPart { source, ty, calls, hash: hash.transpose()?, has_own_equality })
+        let is_citext = hash.is_none() && catalog.inexact_collation(ty).is_some();
+        let citext_locale = is_citext.then(|| catalog.locale().clone());
+        Ok(KeyPart { source, ty, calls, hash: hash.transpose()?, has_own_equality, citext_locale })
+    }
+
+    /// Returns a value in the form in which it is compared with bounds and hashed.
+    fn folded(&self, value: &Datum) -> Result<Datum> {
+        let Some(locale) = &self.citext_locale else { return Ok(value.clone()) };
+        Ok(fold_citext(self.ty.oid, value, || locale.collation().ctype)?.into_owned())
     }
 
     /// A user-defined class knows only its own type and its own equality.
@@ -163,6 +181,6 @@ impl KeyPart {
 
     /// A value of a bound, from its neutral text.
     pub fn value(&self, text: &str, catalog: &CatalogSnapshot) -> Result<Datum> {
-        types::Io { fmt: &Default::default(), lookup: catalog, now: None }.input(self.ty, text)
+        self.folded(&types::Io { fmt: &Default::default(), lookup: catalog, now: None }.input(self.ty, text)?)
     }
 }

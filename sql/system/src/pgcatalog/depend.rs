@@ -16,12 +16,12 @@ use super::publication::{self, PG_PUBLICATION};
 use super::relation::PG_CLASS;
 use super::text_search::{PG_TS_CONFIG, PG_TS_DICT};
 use super::views::{bound_view, own_views};
-use sql_bind::bind::{TextKind, keys_relied_on, stored_mentions};
+use sql_bind::bind::keys_relied_on;
 use sql_catalog::catalog::builtin::value::{letter, oid};
 use sql_catalog::catalog::builtin::{self, Row};
 use sql_catalog::catalog::{
     Bindings, Column, Descriptor, EXTENSION_KEY, ExpressionOwner, ExtensionDescriptor, StoredQuery,
-    StoredRowType, TableDescriptor, Trigger, TypeDefinition, UserCastMethod, ViewDescriptor, domain_row,
+    StoredRowType, TableDescriptor, Trigger, TypeDefinition, UserCastMethod, ViewDescriptor,
     stored_functions, virtual_table,
 };
 use sql_catalog::privilege;
@@ -316,15 +316,6 @@ fn made_of(cx: &CatalogCx<'_>, descriptor: &Descriptor) -> Vec<Row> {
                 (TypeDefinition::Domain(domain), _) => {
                     needs(own, PG_TYPE, domain.base.oid, 'n');
                     needs(own, PG_COLLATION, domain.base.collation, 'n');
-                    let value = domain_row(domain.base);
-                    let texts = domain.default.iter().chain(domain.checks.iter().map(|check| &check.expr));
-                    // Older builds stored no bindings.
-                    for text in texts.filter(|text| Bindings::of(text).is_empty()) {
-                        let named =
-                            stored_mentions(cx.catalog, text, TextKind::Value(Some(&value), None)).types;
-                        let others = named.into_iter().filter(|(_, other)| *other != ty.oid);
-                        others.for_each(|(_, other)| needs(own, PG_TYPE, other, 'n'));
-                    }
                 }
                 (TypeDefinition::Range { difference: Some(function), .. }, _) => {
                     needs(own, PG_PROC, *function, 'n')
@@ -406,7 +397,7 @@ fn of_view(cx: &CatalogCx<'_>, view: &ViewDescriptor, rows: &mut Vec<Row>) {
     let bound = bound_to(cx, &view.query.types, &view.query.row_types);
     rows.extend(bound.into_iter().map(|needed| row(rule, needed, 'n')));
     let Ok(query) = bound_view(&cx.names(), view) else { return };
-    let keys = keys_relied_on(&query).into_iter().filter_map(|key| cx.catalog.index(key));
+    let keys = keys_relied_on(cx.catalog, &query).into_iter().filter_map(|key| cx.catalog.index(key));
     rows.extend(keys.map(|key| row(rule, (PG_CONSTRAINT, key.constraint, 0), 'n')));
     for (relation, columns) in relations_read(cx.catalog, &query) {
         let none = [0];

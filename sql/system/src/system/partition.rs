@@ -1,7 +1,7 @@
 //! Tests values against partition bounds.
 
 use sql_catalog::catalog::PartitionStrategy;
-use sql_functions::partition_hash;
+use sql_functions::{fold_citext, partition_hash};
 use sql_types::types::Datum;
 use sql_types::{Oid, Result, SqlError, SqlState};
 
@@ -61,7 +61,10 @@ fn satisfies_hash(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     if key.columns.iter().any(|part| part.class >= Oid::FIRST_USER) {
         return Err(SqlError::not_built("satisfies_hash_partition with a user-defined operator class"));
     }
-    let hash = partition_hash(types.into_iter().zip(values))?;
+    let ctype = || cx.catalog.locale().collation().ctype;
+    let values = types.iter().zip(values).map(|(ty, value)| fold_citext(*ty, value, ctype));
+    let values = values.collect::<Result<Vec<_>>>()?;
+    let hash = partition_hash(types.into_iter().zip(values.iter().map(|value| &**value)))?;
     Ok(Datum::Bool(hash % u64::from(modulus.unsigned_abs()) == u64::from(remainder.unsigned_abs())))
 }
 

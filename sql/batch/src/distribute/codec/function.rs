@@ -42,7 +42,7 @@ impl Codec {
             Kind::Vector(oid) => {
                 Ok(vector::find(Oid(oid)).ok_or_else(|| missing("kernel"))?.function(&self.env))
             }
-            Kind::Key(ty) => Ok(key_function(Oid(ty))),
+            Kind::Key(ty) => Ok(key_function(Oid(ty), &self.env)),
             Kind::Guarded(guarded) => self.decode_guarded(guarded),
         }
     }

@@ -2,7 +2,10 @@
 //! ASCII. Such values are called inexact here.
 //!
 //! Their collation keys are equal exactly if they are. So the binder puts the keys in their place wherever values are compared,
-//! grouped or made distinct, and the executors go on comparing bytes. Indexes store the same keys (`table::collated`).
+//! and the executors go on comparing bytes. Indexes store the same keys (`table::collated`).
+//!
+//! The executors group `citext` and make it distinct by themselves (`plan::order::group_key`). They do not know a value's collation,
+//! so under a nondeterministic one the binder groups by keys too, and refuses the forms that it cannot rewrite.
 
 use super::constant;
 use crate::bind::coerce::place;
@@ -28,20 +31,29 @@ const COLLATION_KEY_WITH_TEXT: Oid = Oid(15_132);
 impl Binder<'_> {
     /// Whether values that are compared with each other can be equal with different bytes.
     pub(in crate::bind) fn are_inexact(&self, values: &[Expr]) -> bool {
+        self.any_text(values, &|ty| self.catalog.inexact_collation(ty).is_some())
+    }
+
+    /// Whether values that are compared with each other have a nondeterministic collation, or a field with one.
+    pub(super) fn are_nondeterministic(&self, values: &[Expr]) -> bool {
+        self.any_text(values, &|ty| self.catalog.is_nondeterministic(ty.collation))
+    }
+
+    /// Whether the type of one of the values or of their fields passes a test that only inexact types pass.
+    fn any_text(&self, values: &[Expr], test: &dyn Fn(TypeRef) -> bool) -> bool {
         if self.as_written || !self.catalog.may_have_inexact_equality() {
             return false;
         }
         let collation = Derived::common(values).settled();
         values.iter().any(|value| match self.fields_of(value).filter(|_| self.is_row(value)) {
-            Some(fields) => fields.iter().any(|(_, field)| self.are_inexact(from_ref(field))),
-            None => self.is_inexact_type(TypeRef { collation, ..value.ty }),
+            Some(fields) => fields.iter().any(|(_, field)| self.any_text(from_ref(field), test)),
+            None => self.any_type(TypeRef { collation, ..value.ty }, test),
         })
     }
 
-    fn is_inexact_type(&self, ty: TypeRef) -> bool {
+    fn any_type(&self, ty: TypeRef, test: &dyn Fn(TypeRef) -> bool) -> bool {
         let (ty, fields) = (self.catalog.with_element_collation(ty), self.catalog.field_types(ty.oid));
-        self.catalog.inexact_collation(ty).is_some()
-            || fields.into_iter().flatten().any(|field| self.is_inexact_type(field))
+        test(ty) || fields.into_iter().flatten().any(|field| self.any_type(field, test))
     }
 
     /// What is compared in place of a value.
@@ -49,21 +61,21 @@ impl Binder<'_> {
         if self.are_inexact(from_ref(value)) { self.sorted(value.clone()) } else { Ok(value.clone()) }
     }
 
-    /// 0A000 for an operation that would compare the bytes of an inexact value.
-    pub(in crate::bind) fn reject_inexact<'e>(
+    /// Fails with 0A000 if an operation would compare the bytes of a value that has a nondeterministic collation.
+    pub(in crate::bind) fn reject_nondeterministic<'e>(
         &self,
         what: &str,
         values: impl IntoIterator<Item = &'e Expr>,
     ) -> Result<()> {
-        match values.into_iter().find(|value| self.are_inexact(from_ref(value))) {
-            Some(value) => Err(place(self.catalog.inexact_not_built(what, value.ty), value.at)),
+        match values.into_iter().find(|value| self.are_nondeterministic(from_ref(value))) {
+            Some(value) => Err(place(not_built(what), value.at)),
             None => Ok(()),
         }
     }
 
     /// 0A000 for a function or operator that looks at parts of texts, or that compares their bytes.
     pub(super) fn check_function(&self, row: &ProcRow, args: &[Expr]) -> Result<()> {
-        if !self.are_inexact(args) {
+        if !self.are_nondeterministic(args) {
             return Ok(());
         }
         let name = row.name;
@@ -82,7 +94,7 @@ impl Binder<'_> {
             _ if searches.contains(&name) => "substring searches",
             _ if takes_pattern(row) => "regular expressions",
             "texteq" | "textne" | "citext_eq" | "citext_ne" | "citext_cmp" | "citext_hash" | "hashtext" => {
-                return self.reject_inexact(&format!("{name}()"), args);
+                return self.reject_nondeterministic(&format!("{name}()"), args);
             }
             _ => return Ok(()),
         };
@@ -102,10 +114,10 @@ impl Binder<'_> {
         Ok(key_call(COLLATION_KEYS, array, collation, Oid::BYTEA_ARRAY))
     }
 
-    /// The function that compares two inexact texts or arrays as they are, for NULLIF.
+    /// The function that compares two inexact values as they are, for NULLIF.
     pub(in crate::bind) fn inexact_equality(&self, operands: &mut [Expr]) -> Result<Oid> {
         if !operands.iter().all(|value| self.has_collation_key(value.ty)) {
-            self.reject_inexact("NULLIF", &*operands)?;
+            self.reject_nondeterministic("NULLIF", &*operands)?;
         }
         operands.iter_mut().for_each(|value| value.ty = self.catalog.with_element_collation(value.ty));
         self.pass_collation(operands);
@@ -114,10 +126,10 @@ impl Binder<'_> {
 
     /// The arguments of an aggregate with DISTINCT.
     pub(in crate::bind) fn distinct_arguments(&self, aggregate: &str, args: Vec<Expr>) -> Result<Vec<Expr>> {
-        if aggregate == "count" {
+        if aggregate == "count" && args.iter().any(|arg| self.are_nondeterministic(from_ref(arg))) {
             return args.iter().map(|arg| self.equality_key(arg)).collect();
         }
-        self.reject_inexact(&format!("{aggregate}(DISTINCT …)"), &args).map(|()| args)
+        self.reject_nondeterministic(&format!("{aggregate}(DISTINCT …)"), &args).map(|()| args)
     }
 
     /// Puts keys in place of the inexact values that a finished query groups, partitions or makes distinct.
@@ -132,10 +144,10 @@ impl Binder<'_> {
     }
 
     fn use_keys(&self, query: &mut Query) -> Result<()> {
-        let is_inexact = |value: &Expr| self.are_inexact(from_ref(value));
+        let needs_key = |value: &Expr| self.are_nondeterministic(from_ref(value));
         let compares_rows = matches!(query.distinct, Distinct::All)
             || query.set_op.as_ref().is_some_and(|it| !it.all || it.kind != SetOpKind::Union);
-        if compares_rows && query.targets.iter().any(|target| is_inexact(&target.expr)) {
+        if compares_rows && query.targets.iter().any(|target| needs_key(&target.expr)) {
             self.distinct_on_targets(query)?;
         }
         let distinct_on = if let Distinct::On(keys) = &mut query.distinct { &mut keys[..] } else { &mut [] };
@@ -143,11 +155,11 @@ impl Binder<'_> {
         {
             *key = self.equality_key(key)?;
         }
-        if !query.group_by.iter().any(is_inexact) {
+        if !query.group_by.iter().any(needs_key) {
             return Ok(());
         }
         if query.grouping_sets.is_some() {
-            self.reject_inexact("grouping sets", &query.group_by)?;
+            self.reject_nondeterministic("grouping sets", &query.group_by)?;
         }
         // Behind the split, only the select list of the subquery has the grouped values.
         split(query)?;
@@ -161,11 +173,11 @@ impl Binder<'_> {
     fn distinct_on_targets(&self, query: &mut Query) -> Result<()> {
         let targets: Vec<Expr> = query.targets.iter().map(|target| target.expr.clone()).collect();
         if targets.iter().any(may_change) {
-            self.reject_inexact("DISTINCT with a volatile function", &targets)?;
+            self.reject_nondeterministic("DISTINCT with a volatile function", &targets)?;
         }
         if let Some(mut set_op) = query.set_op.take() {
             if set_op.kind != SetOpKind::Union {
-                self.reject_inexact("INTERSECT or EXCEPT", &targets)?;
+                self.reject_nondeterministic("INTERSECT or EXCEPT", &targets)?;
             }
             set_op.all = true;
             let inner = Query { set_op: Some(set_op), targets: query.targets.clone(), ..Query::default() };
@@ -177,7 +189,7 @@ impl Binder<'_> {
 
     /// A group shows the first of its values in byte order.
     fn group_inner(&self, query: &mut Query) -> Result<()> {
-        for value in query.group_by.iter_mut().filter(|value| self.are_inexact(from_ref(value))) {
+        for value in query.group_by.iter_mut().filter(|value| self.are_nondeterministic(from_ref(value))) {
             for target in query.targets.iter_mut().filter(|target| same(&target.expr, value)) {
                 target.expr = self.least(value)?;
             }
@@ -195,7 +207,7 @@ impl Binder<'_> {
         let registry = Registry::get();
         let mut all = registry.procs_named("min").iter().chain(registry.extension_procs_named("min"));
         let row = all.find(|row| *row.args == [declared]);
-        let row = row.ok_or_else(|| self.catalog.inexact_not_built("GROUP BY of rows", value.ty))?;
+        let row = row.ok_or_else(|| not_built("GROUP BY of rows"))?;
         let (args, order_by, direct) = (vec![value.clone()], vec![], vec![]);
         let call = Aggregate {
             function: row.oid,
@@ -208,6 +220,10 @@ impl Binder<'_> {
         };
         Ok(Expr::new(ExprKind::Aggregate(Box::new(call)), value.ty).with_at(value.at))
     }
+}
+
+fn not_built(what: &str) -> SqlError {
+    SqlError::not_built(format!("{what} with a nondeterministic collation"))
 }
 
 pub(super) fn key_with_text(value: Expr, collation: Oid) -> Expr {

@@ -56,7 +56,7 @@ pub(super) fn of_primary_key(
     for (view, query) in referring_queries(catalog, key.table) {
         if query.relations.iter().any(|relation| relation.oid == key.table)
             && bind_view_neutrally(catalog, query)
-                .is_ok_and(|bound| keys_relied_on(&bound).contains(&key.oid))
+                .is_ok_and(|bound| keys_relied_on(catalog, &bound).contains(&key.oid))
         {
             add(Object::Whole(view), DependencyKind::Use);
         }

@@ -86,7 +86,7 @@ fn key_part(
     cx.txn
         .catalog()
         .snapshot()
-        .reject_inexact("a partition key", sql_types::types::TypeRef { collation, ..base })?;
+        .reject_nondeterministic("a partition key", sql_types::types::TypeRef { collation, ..base })?;
     match strategy {
         PartitionStrategy::Range if cx.txn.catalog().snapshot().sort_collation(collation).is_some() => {
             Err(SqlError::not_built("ranges of texts that are sorted by a linguistic collation")

@@ -10,7 +10,7 @@ use crate::row::select::row_count;
 use rustc_hash::FxHashSet;
 use sql_plan::expr::Compiled;
 use sql_plan::plan::cost::ROW;
-use sql_plan::plan::{CallOrder, GroupPlan, NestedQuery, NestedSubPlan, compare_keys, row_key};
+use sql_plan::plan::{CallOrder, GroupPlan, NestedQuery, NestedSubPlan, compare_keys, group_key};
 use sql_types::types::Datum;
 use sql_types::{Oid, Result};
 
@@ -275,7 +275,7 @@ impl Search<'_, '_> {
             let eval = self.over(&row);
             key.clear();
             for (value, ty) in keys {
-                row_key(&[(*ty, &value.eval(&eval, &[])?)], &mut key)?;
+                group_key(&[(*ty, &value.eval(&eval, &[])?)], self.call.catalog, &mut key)?;
             }
             self.check_growth(before)?;
             if seen.insert(key.clone()) {

@@ -6,7 +6,7 @@ use smallvec::SmallVec;
 use sql_functions::AggregateState;
 use sql_plan::expr::{CallContext, EvalContext};
 use sql_plan::plan::cost::ROW;
-use sql_plan::plan::{GroupCall, GroupPlan, NestedQuery, compare_keys, row_key};
+use sql_plan::plan::{GroupCall, GroupPlan, NestedQuery, compare_keys, group_key};
 use sql_runtime::resources::bytes_of;
 use sql_types::types::Datum;
 use sql_types::{Result, SqlError};
@@ -102,7 +102,7 @@ impl<'p> Groups<'p> {
         }
         for set in 0..sets.as_ref().map_or(1, Vec::len) {
             let is_only_group = keys.is_empty() && sets.is_none() && !self.groups.is_empty();
-            let at = if is_only_group { 0 } else { self.group_of(row, set)? };
+            let at = if is_only_group { 0 } else { self.group_of(row, set, call)? };
             for (call, state) in calls.iter().zip(&mut self.groups[at].calls) {
                 self.grown += state.add(call, &eval)?;
             }
@@ -111,7 +111,7 @@ impl<'p> Groups<'p> {
     }
 
     /// The place of the last row's group in a grouping set. The group may be new.
-    fn group_of(&mut self, row: &[Datum], set: usize) -> Result<usize> {
+    fn group_of(&mut self, row: &[Datum], set: usize, call: CallContext<'_>) -> Result<usize> {
         let GroupPlan { keys, sets, calls, .. } = self.plan;
         let is_in_set = |at: usize| sets.as_ref().is_none_or(|sets| sets[set][at]);
         self.key.clear();
@@ -120,7 +120,7 @@ impl<'p> Groups<'p> {
         }
         for (at, ((_, ty), value)) in keys.iter().zip(&self.values).enumerate() {
             if is_in_set(at) {
-                row_key(&[(*ty, value)], &mut self.key)?;
+                group_key(&[(*ty, value)], call.catalog, &mut self.key)?;
             }
         }
         if let Some(at) = self.known.get(&self.key) {
@@ -201,7 +201,7 @@ impl GroupState {
         if call.distinct {
             let typed: SmallVec<_, 2> = call.types.iter().copied().zip(&args).collect();
             let mut key = vec![];
-            row_key(&typed, &mut key)?;
+            group_key(&typed, eval.call.catalog, &mut key)?;
             grown = size_of_val(&key) + key.len();
             if !self.seen.insert(key) {
                 return Ok(0);

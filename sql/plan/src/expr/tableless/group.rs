@@ -5,6 +5,7 @@ use super::{Row, Scope};
 use crate::expr::{CallOrder, Compiled, EvalContext, compare_keys};
 use rustc_hash::FxHashMap;
 use sql_catalog::ir::Aggregate;
+use sql_functions::fold_citext;
 use sql_types::types::{self, Datum};
 use sql_types::{Oid, Result};
 
@@ -16,23 +17,27 @@ pub(super) struct RowSet {
 }
 
 impl RowSet {
-    pub(super) fn number(&mut self, columns: &[Oid], row: &[Datum]) -> usize {
-        let values = || columns.iter().copied().zip(row);
+    pub(super) fn number(&mut self, cx: &EvalContext<'_>, columns: &[Oid], row: &[Datum]) -> Result<usize> {
+        let ctype = || cx.call.catalog.locale().collation().ctype;
+        let folded =
+            columns.iter().zip(row).map(|(ty, value)| Ok(fold_citext(*ty, value, ctype)?.into_owned()));
+        let row: Row = folded.collect::<Result<_>>()?;
+        let values = || columns.iter().copied().zip(&row);
         let hash = values().fold(0_u64, |hash, (ty, value)| hash.rotate_left(5) ^ types::hash(ty, value));
         let bucket = self.by_hash.entry(hash).or_default();
         let is_equal = |known: &Row| values().zip(known).all(|((ty, a), b)| types::equal(ty, a, b));
         if let Some((_, number)) = bucket.iter().find(|(known, _)| is_equal(known)) {
-            return *number;
+            return Ok(*number);
         }
-        bucket.push((row.to_vec(), self.count));
+        bucket.push((row, self.count));
         self.count += 1;
-        self.count - 1
+        Ok(self.count - 1)
     }
 
     /// Returns whether the row is new.
-    pub(super) fn insert(&mut self, columns: &[Oid], row: &[Datum]) -> bool {
+    pub(super) fn insert(&mut self, cx: &EvalContext<'_>, columns: &[Oid], row: &[Datum]) -> Result<bool> {
         let next = self.count;
-        self.number(columns, row) == next
+        Ok(self.number(cx, columns, row)? == next)
     }
 }
 
@@ -74,7 +79,7 @@ impl AggregateCall {
             sql_types::memory::check()?;
             if passes(self.filter.as_ref(), cx, row)? {
                 let args = self.args.eval(cx, row)?;
-                if !self.distinct || seen.insert(&self.args.types, &args) {
+                if !self.distinct || seen.insert(cx, &self.args.types, &args)? {
                     inputs.push((self.keys.eval(cx, row)?, args));
                 }
             }

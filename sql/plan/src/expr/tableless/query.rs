@@ -115,7 +115,7 @@ impl TablelessQuery {
         let (mut seen, mut position, mut wants_more) = (RowSet::default(), 0_u64, true);
         self.sorted(cx, &mut row, &mut |row| {
             if let Some(keys) = &self.distinct
-                && !seen.insert(&keys.types, &keys.eval(cx, row)?)
+                && !seen.insert(cx, &keys.types, &keys.eval(cx, row)?)?
             {
                 return Ok(true);
             }
@@ -151,7 +151,7 @@ impl TablelessQuery {
         let mut numbers = RowSet::default();
         let mut groups: Vec<Vec<Row>> = vec![vec![]; usize::from(keys.types.is_empty())];
         self.filtered(cx, row, &mut |row| {
-            let number = numbers.number(&keys.types, &keys.eval(cx, row)?);
+            let number = numbers.number(cx, &keys.types, &keys.eval(cx, row)?)?;
             groups.resize_with(groups.len().max(number + 1), Vec::new);
             groups[number].push(row.clone());
             Ok(true)

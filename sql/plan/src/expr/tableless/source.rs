@@ -199,7 +199,7 @@ impl SetOperation {
         for term in std::iter::once(&self.left).chain(std::iter::repeat_n(&self.right, rounds)) {
             let mut new_rows = vec![];
             let wants_more = term.run(cx, &outer, &mut |row| {
-                if !self.all && !seen.insert(self.left.types(), row) {
+                if !self.all && !seen.insert(cx, self.left.types(), row)? {
                     return Ok(true);
                 }
                 new_rows.extend(self.work_table.map(|_| Datum::array(Oid::NONE, row.clone())));
@@ -219,11 +219,11 @@ impl SetOperation {
         let (types, mut numbers) = (self.left.types(), RowSet::default());
         let (mut unmatched, mut seen) = (FxHashMap::<usize, usize>::default(), FxHashSet::default());
         self.right.run(cx, outer, &mut |row| {
-            *unmatched.entry(numbers.number(types, row)).or_default() += 1;
+            *unmatched.entry(numbers.number(cx, types, row)?).or_default() += 1;
             Ok(true)
         })?;
         self.left.run(cx, outer, &mut |row| {
-            let number = numbers.number(types, row);
+            let number = numbers.number(cx, types, row)?;
             let count = unmatched.entry(number).or_default();
             let is_wanted = (*count > 0) == (self.kind == SetOpKind::Intersect);
             *count = count.saturating_sub(1);

@@ -33,6 +33,14 @@ enum Known {
     Is(Datum),
 }
 
+/// Returns the `citext` of which an expression is the collation key, if that key is just the text in lower case, as in bounds.
+fn folded_citext<'e>(expr: &'e Expr, catalog: &CatalogSnapshot) -> Option<(&'e Expr, Oid)> {
+    let (value, collation) = expr.as_collation_key()?;
+    let is_folded =
+        catalog.base_type(value.ty).oid == Oid::CITEXT && catalog.sort_collation(collation).is_none();
+    is_folded.then(|| (bare(value), Oid::CITEXT))
+}
+
 impl Level {
     pub(super) fn new(
         catalog: &CatalogSnapshot,
@@ -45,7 +53,8 @@ impl Level {
         let columns = ColumnMap::between(find(named)?, find(table)?)?;
         let mut level = Level { slots: Slots::of(catalog, table)?, columns, parts: vec![] };
         let parts = predicate.operands.iter().map(|operand| {
-            level.key().iter().position(|part| level.is(&operand.expr, operand.ty, predicate.range, part))
+            let (expr, ty) = folded_citext(&operand.expr, catalog).unwrap_or((&operand.expr, operand.ty));
+            level.key().iter().position(|part| level.is(expr, ty, predicate.range, part))
         });
         level.parts = parts.collect();
         Ok(level)

@@ -33,6 +33,10 @@ pub(super) fn scaled(value: &Datum, ty: Oid, key: Oid, eval: &EvalContext<'_>) -
         (Oid::FLOAT4 | Oid::FLOAT8, Oid::FLOAT4 | Oid::FLOAT8, _) => {
             return Some(Scaled::Between(value.clone(), value.clone()));
         }
+        // The value is a collation key (`level::folded_citext`).
+        (Oid::CITEXT, Oid::BYTEA, Datum::Bytes(key)) => {
+            return Some(Scaled::Exact(Datum::text(std::str::from_utf8(key).ok()?)));
+        }
         // The operators, too, convert the value.
         (Oid::TIMESTAMP | Oid::TIMESTAMPTZ, Oid::DATE, _) | (Oid::TIMESTAMPTZ, Oid::TIMESTAMP, _) => {
             return cast(value.clone(), ty, key, eval).map(Scaled::Exact);

@@ -3,7 +3,7 @@
 use crate::row::nested::{Found, Row, Search};
 use rustc_hash::FxHashSet;
 use sql_plan::plan::cost::ROW;
-use sql_plan::plan::{NestedQuery, row_key};
+use sql_plan::plan::{NestedQuery, group_key};
 use std::sync::Arc;
 
 pub(super) struct Recursion<'p> {
@@ -52,7 +52,8 @@ impl Search<'_, '_> {
         let mut new = vec![];
         for found in rows {
             let mut key = vec![];
-            row_key(&query.targets.iter().map(|(_, ty)| *ty).zip(&found).collect::<Vec<_>>(), &mut key)?;
+            let typed = Vec::from_iter(query.targets.iter().map(|(_, ty)| *ty).zip(&found));
+            group_key(&typed, self.call.catalog, &mut key)?;
             if seen.insert(key) {
                 new.push(found);
             }
