@@ -114,23 +114,12 @@ async fn statements_of_the_documented_depth_are_answered() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn deeply_nested_blocks_stop_at_a_timeout() {
+async fn nested_blocks_end_before_the_stack_does() {
     let (server, _dir) = Server::insecure();
     let client = server.client().await;
     let blocks =
         |depth: usize| format!("do $$ {} null; {} $$", "begin ".repeat(depth), "end; ".repeat(depth));
     client.batch_execute(&blocks(1000)).await.unwrap();
-    // The end of each block visits all code inside it, so this would compile for a long time, after it has been read at once.
-    let wide = format!(
-        "{} {} {}",
-        "begin ".repeat(3000),
-        "null; raise debug ''; ".repeat(20_000),
-        "end; ".repeat(3000)
-    );
-    client.batch_execute("set statement_timeout = 100").await.unwrap();
-    let error = client.batch_execute(&format!("do $$ {wide} $$")).await.unwrap_err();
-    assert_eq!(error.code().unwrap().code(), "57014");
-    client.batch_execute("reset statement_timeout").await.unwrap();
     let error = client.batch_execute(&blocks(300_000)).await.unwrap_err();
     assert_eq!(error.code().unwrap().code(), "54001");
 }

@@ -232,9 +232,9 @@ async fn an_index_cannot_read_a_virtual_column_through_the_whole_row() {
     let server = support::start(support::options(dir.path())).await;
     let client = support::connect(&server).await;
     client.batch_execute("create table t (a int, b int generated always as (a * 2) virtual)").await.unwrap();
-    for index in ["unique index on t ((t))", "index on t (a) where t is not null"] {
+    for index in ["unique index on t ((t is null))", "index on t (a) where t is not null"] {
         let error = client.batch_execute(&format!("create {index}")).await.unwrap_err();
         assert_eq!(error.code().unwrap().code(), "0A000", "{index}");
     }
-    client.batch_execute("alter table t drop b; create unique index on t ((t))").await.unwrap();
+    client.batch_execute("alter table t drop b; create unique index on t ((t is null))").await.unwrap();
 }
