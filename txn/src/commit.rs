@@ -92,7 +92,7 @@ pub(crate) async fn commit(txn: &mut Transaction) -> Result<Commit> {
     }
     let serializable = txn.reads.is_some();
     txn.require_reads();
-    let span = tracing::debug_span!(target: "span", "commit", txn = txn.number(), bytes);
+    let span = tracing::debug_span!(target: "span", "commit", bytes);
     pin!(commit_writes(txn, bytes)).instrument(span).await.map_err(|error| match error {
         Error::WriteConflict { key } if serializable => Error::ReadConflict { key },
         other => other,
