@@ -530,10 +530,7 @@ pub fn bind_operator(catalog: &CatalogSnapshot, name: &str, ty: TypeRef) -> Resu
         let column = ColumnRef { levels_up: 0, range: FromIndex(range), column: 1 };
         Expr::new(ExprKind::Column(column), ty)
     };
-    neutrally(catalog, None, |cx| {
-        let mut binder = Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, "");
-        binder.operator(name, value(0), value(1), None)
-    })
+    with_operators_of(catalog, ty.oid, |binder| binder.operator(name, value(0), value(1), None))
 }
 
 /// Finds the built-in operator over two values of a type. `bind_operator` may call another one, over their collation keys.
@@ -542,14 +539,17 @@ pub fn find_operator(
     name: &str,
     ty: Oid,
 ) -> Result<&'static sql_types::registry::OperatorRow> {
-    neutrally(catalog, None, |cx| {
-        Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, "").find_operator(
-            name,
-            Some(ty),
-            ty,
-            None,
-        )
-    })
+    with_operators_of(catalog, ty, |binder| binder.find_operator(name, Some(ty), ty, None))
+}
+
+/// Runs a binder without a session that sees the operators of a type's extension, in whichever schema that is.
+fn with_operators_of<T>(
+    catalog: &CatalogSnapshot,
+    ty: Oid,
+    bind: impl FnOnce(&mut Binder<'_>) -> Result<T>,
+) -> Result<T> {
+    let search_path = Vec::from_iter(catalog.schema_by_extension(ty).into_iter().chain([Oid::PUBLIC]));
+    bind(&mut Binder::new(catalog, &search_path, &SessionInfo::neutral(), &mut ParamTypes::default(), ""))
 }
 
 /// `$1` assigned to another type; `None`: there is no such cast.
