@@ -12,6 +12,11 @@ fn main() -> Result<(), Box<dyn Error>> {
     schemas.retain(|path: &PathBuf| path.extension().is_some_and(|extension| extension == "proto"));
     schemas.sort();
     let descriptors = protox::compile(schemas, ["proto"])?;
-    prost_build::Config::new().bytes(["."]).include_file("proto.rs").compile_fds(descriptors)?;
+    let mut config = prost_build::Config::new();
+    // `phantomdb cluster status --json` and SQL functions show these messages.
+    for message in ["BlockingNode", "FailureTolerance", "LostRange", "RangeNote"] {
+        config.type_attribute(format!(".admin.{message}"), "#[derive(serde::Serialize, serde::Deserialize)]");
+    }
+    config.bytes(["."]).include_file("proto.rs").compile_fds(descriptors)?;
     Ok(())
 }

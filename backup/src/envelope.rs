@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | magic | 8 | `PHBACK\r\n` |
 //! | version | u32 | 1 |
-//! | features | u16, then so many | what a reader must know, names with blanks between |
+//! | format | u16, then so many | the names that state the format of the rows (`cluster::format`), with blanks between |
 //! | cipher | u8 | 0: none; 1: AES-256-GCM |
 //! | salt | 32, with a cipher | random: the file's key is HKDF-SHA256 of it and the repository's key; the nonce is zero |
 //! | body | | with a cipher encrypted, its tag behind it; the tag also covers all before the body, then the file's name |
@@ -14,6 +14,7 @@
 
 use std::num::NonZeroU32;
 
+use cluster::Format;
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use ring::{hkdf, pbkdf2};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128_with_seed};
@@ -30,7 +31,7 @@ pub(crate) struct Key([u8; 32]);
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Fault {
     Damaged(&'static str),
-    /// The file uses this feature of a later version.
+    /// The file has this format, which belongs to a later release.
     Newer(String),
     /// The file is intact, but was encrypted with another key.
     OtherKey,
@@ -52,13 +53,12 @@ impl Key {
     }
 }
 
-pub(crate) fn close(name: &str, features: &[String], key: Option<&Key>, body: &[u8]) -> Vec<u8> {
-    let features = features.join(" ");
-    let length = u16::try_from(features.len()).expect("features have short names").to_le_bytes();
+pub(crate) fn close(name: &str, format: Format, key: Option<&Key>, body: &[u8]) -> Vec<u8> {
+    let names = format.name();
+    let length = u16::try_from(names.len()).expect("a format has a short name").to_le_bytes();
     let salt: [u8; SALT] = rand::random();
     let cipher: [&[u8]; 2] = if key.is_some() { [&[GCM], &salt] } else { [&[PLAIN], &[]] };
-    let head =
-        [MAGIC, &VERSION.to_le_bytes()[..], &length, features.as_bytes(), cipher[0], cipher[1]].concat();
+    let head = [MAGIC, &VERSION.to_le_bytes()[..], &length, names.as_bytes(), cipher[0], cipher[1]].concat();
     let mut file = Vec::with_capacity(head.len() + body.len() + 32);
     file.extend_from_slice(&head);
     file.extend_from_slice(body);
@@ -71,13 +71,8 @@ pub(crate) fn close(name: &str, features: &[String], key: Option<&Key>, body: &[
     file
 }
 
-/// The body.
-pub(crate) fn open(
-    name: &str,
-    is_known: impl Fn(&str) -> bool,
-    key: Option<&Key>,
-    mut file: Vec<u8>,
-) -> Result<Vec<u8>, Fault> {
+/// Returns the format and the body.
+pub(crate) fn open(name: &str, key: Option<&Key>, mut file: Vec<u8>) -> Result<(Format, Vec<u8>), Fault> {
     let short = || Fault::Damaged("it is cut short");
     let (checked, sum) = file.split_last_chunk::<16>().ok_or_else(short)?;
     if checksum(name, checked) != *sum {
@@ -86,12 +81,13 @@ pub(crate) fn open(
     let rest = checked.strip_prefix(MAGIC).ok_or(Fault::Damaged("it is no file of a backup"))?;
     let (version, rest) = rest.split_first_chunk().ok_or_else(short)?;
     if u32::from_le_bytes(*version) != VERSION {
-        return Err(Fault::Newer(format!("format {}", u32::from_le_bytes(*version))));
+        return Err(Fault::Newer(format!("an envelope of version {}", u32::from_le_bytes(*version))));
     }
     let (length, rest) = rest.split_first_chunk().ok_or_else(short)?;
-    let (features, rest) = rest.split_at_checked(u16::from_le_bytes(*length).into()).ok_or_else(short)?;
-    if let Some(unknown) = String::from_utf8_lossy(features).split_whitespace().find(|name| !is_known(name)) {
-        return Err(Fault::Newer(format!("the feature {}", unknown.escape_debug())));
+    let (names, rest) = rest.split_at_checked(u16::from_le_bytes(*length).into()).ok_or_else(short)?;
+    let format = Format::of_names(String::from_utf8_lossy(names).split_whitespace());
+    if format > Format::CURRENT {
+        return Err(Fault::Newer(format!("format {}", format.0)));
     }
     let (cipher, body) = match (rest.split_first().ok_or_else(short)?, key) {
         ((&PLAIN, body), None) => (None, body),
@@ -109,7 +105,7 @@ pub(crate) fn open(
     }
     file.truncate(head + len);
     file.drain(..head);
-    Ok(file)
+    Ok((format, file))
 }
 
 fn checksum(name: &str, bytes: &[u8]) -> [u8; 16] {
@@ -126,17 +122,19 @@ mod tests {
 
     #[test]
     fn a_plain_file_is_the_documented_picture() {
-        let file = close("name", &["a".into(), "b".into()], None, b"body");
-        assert_eq!(&file[..file.len() - 16], b"PHBACK\r\n\x01\0\0\0\x03\0a b\0body");
-        assert_eq!(open("name", |_| true, None, file.clone()).unwrap(), b"body");
-        assert_eq!(open("name", |name| name == "a", None, file), Err(Fault::Newer("the feature b".into())));
+        let file = close("name", Format(3), None, b"body");
+        assert_eq!(&file[..file.len() - 16], b"PHBACK\r\n\x01\0\0\0\x08\0format-3\0body");
+        assert_eq!(open("name", None, file).unwrap(), (Format(3), b"body".to_vec()));
+        let later = Format(Format::CURRENT.0 + 1);
+        let refused = open("name", None, close("name", later, None, b"body"));
+        assert_eq!(refused, Err(Fault::Newer(format!("format {}", later.0))));
     }
 
     #[test]
     fn every_flipped_byte_every_cut_and_another_name_are_damage() {
         for key in [None, Some(&key("one"))] {
-            let file = close("name", &[], key, b"body");
-            let is_damaged = |name, file| matches!(open(name, |_| true, key, file), Err(Fault::Damaged(_)));
+            let file = close("name", Format::CURRENT, key, b"body");
+            let is_damaged = |name, file| matches!(open(name, key, file), Err(Fault::Damaged(_)));
             for at in 0..file.len() {
                 let mut flipped = file.clone();
                 flipped[at] ^= 1;
@@ -148,12 +146,12 @@ mod tests {
 
     #[test]
     fn only_its_key_opens_a_file_and_a_key_opens_no_plain_one() {
-        let file = close("name", &[], Some(&key("one")), b"secret");
+        let file = close("name", Format::CURRENT, Some(&key("one")), b"secret");
         assert!(!file.windows(6).any(|bytes| bytes == b"secret"));
-        assert_eq!(open("name", |_| true, Some(&key("one")), file.clone()).unwrap(), b"secret");
-        assert_eq!(open("name", |_| true, Some(&key("two")), file.clone()), Err(Fault::OtherKey));
-        assert_eq!(open("name", |_| true, None, file), Err(Fault::OtherKey));
-        let plain = close("name", &[], None, b"spoofed");
-        assert_eq!(open("name", |_| true, Some(&key("one")), plain), Err(Fault::OtherKey));
+        assert_eq!(open("name", Some(&key("one")), file.clone()).unwrap().1, b"secret");
+        assert_eq!(open("name", Some(&key("two")), file.clone()), Err(Fault::OtherKey));
+        assert_eq!(open("name", None, file), Err(Fault::OtherKey));
+        let plain = close("name", Format::CURRENT, None, b"spoofed");
+        assert_eq!(open("name", Some(&key("one")), plain), Err(Fault::OtherKey));
     }
 }

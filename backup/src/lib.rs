@@ -45,7 +45,7 @@ pub use owner::{ClusterId, OwnershipPolicy};
 pub use pending::{PendingRestore, Sample, Source};
 pub use plan::{Plan, RestoreTarget};
 pub use prune::{Pruned, prune};
-pub use repository::{Features, Repository, RepositoryConfig};
+pub use repository::{Repository, RepositoryConfig};
 pub use restore::Restore;
 pub use service::{Database, Running, ScheduleStatus, Service, ShareWriter, TakeRequest};
 pub use snapshot::{DroppedSpans, RestoreSnapshot, Rows};

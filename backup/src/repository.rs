@@ -10,12 +10,12 @@
 //!
 //! No file but `OWNER` changes once it is there.
 
-use std::collections::BTreeSet;
 use std::io::Read;
 use std::num::NonZeroU32;
 use std::path::Path;
 use std::sync::Arc;
 
+use cluster::Format;
 use object_store::PutMode;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
@@ -43,12 +43,6 @@ pub struct RepositoryConfig {
     pub passphrase_file: Option<String>,
 }
 
-/// Format features of the rows that not every build can read.
-pub trait Features: Send + Sync {
-    fn in_use(&self) -> Vec<String>;
-    fn is_known(&self, name: &str) -> bool;
-}
-
 #[derive(Serialize, Deserialize)]
 struct Marker {
     /// Random: the salt of the key, and what distinguishes the repository from a later one at its location.
@@ -68,20 +62,21 @@ pub struct Repository {
     pub(crate) store: Store,
     pub(crate) id: Hex,
     key: Option<Key>,
-    features: Arc<dyn Features>,
-    /// Of the files that were read. A file that is written may be made of them.
-    features_read: Mutex<BTreeSet<String>>,
+    /// Tells the format of the database whose rows are written here.
+    format_of_source: Box<dyn Fn() -> Format + Send + Sync>,
+    /// The highest format of the files that were read. A file that is written may be made of them.
+    format_read: Mutex<Format>,
 }
 
 impl Repository {
-    pub fn open(work: &Work, place: &RepositoryConfig, features: Arc<dyn Features>) -> Result<Repository> {
+    pub fn open(work: &Work, place: &RepositoryConfig) -> Result<Repository> {
         let store = Store::open(&Location::parse(&place.location)?)?;
         let marker = marker(work, &store)?.ok_or_else(|| no_backups(&store))?;
         let key = match (&marker.encryption, &place.passphrase_file) {
             (None, None) => None,
             (Some(encryption), Some(file)) => {
                 let key = Key::derive(&passphrase(file)?, &marker.id.0, encryption.rounds);
-                if envelope::open(MARKER, |_| false, Some(&key), encryption.probe.0.clone()).is_err() {
+                if envelope::open(MARKER, Some(&key), encryption.probe.0.clone()).is_err() {
                     return wrong(format!("the passphrase is not that of the backups at {}", store.name()));
                 }
                 Some(key)
@@ -94,7 +89,13 @@ impl Repository {
             }
             (None, Some(_)) => return wrong(format!("the backups at {} are not encrypted", store.name())),
         };
-        Ok(Repository { store, id: marker.id, key, features, features_read: Mutex::default() })
+        let (format_of_source, format_read) = (Box::new(|| Format::OLDER), Mutex::new(Format::OLDER));
+        Ok(Repository { store, id: marker.id, key, format_of_source, format_read })
+    }
+
+    /// Prepares the repository to take rows of a database. Its format may rise while they are written.
+    pub(crate) fn for_source(self, format: impl Fn() -> Format + Send + Sync + 'static) -> Repository {
+        Repository { format_of_source: Box::new(format), ..self }
     }
 
     /// Creates a repository, unless the location has one.
@@ -106,10 +107,10 @@ impl Repository {
         let id = Hex(rand::random::<[u8; 32]>().into());
         let encryption = place.passphrase_file.as_deref().map(passphrase).transpose()?.map(|passphrase| {
             let key = Key::derive(&passphrase, &id.0, ROUNDS);
-            Encryption { rounds: ROUNDS, probe: Hex(envelope::close(MARKER, &[], Some(&key), &[])) }
+            Encryption { rounds: ROUNDS, probe: Hex(envelope::close(MARKER, Format::OLDER, Some(&key), &[])) }
         });
         let json = serde_json::to_vec(&Marker { id, encryption }).expect("a marker is plain data");
-        store.put(work, MARKER, envelope::close(MARKER, &[], None, &json), PutMode::Create)
+        store.put(work, MARKER, envelope::close(MARKER, Format::OLDER, None, &json), PutMode::Create)
     }
 
     /// Whether the location still holds this repository. It is an error if it holds none: a disk that is not mounted.
@@ -119,14 +120,13 @@ impl Repository {
 
     /// Returns the bytes of the file.
     pub(crate) fn put(&self, work: &Work, name: &str, body: &[u8]) -> Result<u64> {
-        let mut features = self.features_read.lock().clone();
-        features.extend(self.features.in_use());
-        let file = envelope::close(name, &Vec::from_iter(features), self.key.as_ref(), body);
+        let format = self.format_read().max((self.format_of_source)());
+        let file = envelope::close(name, format, self.key.as_ref(), body);
         let bytes = file.len() as u64;
         self.store.put(work, name, file, PutMode::Overwrite).map(|()| bytes)
     }
 
-    /// Writes a file that holds no rows, and so needs no feature.
+    /// Writes a file that holds no rows, and which every release may therefore read.
     pub(crate) fn put_json(
         &self,
         work: &Work,
@@ -135,7 +135,7 @@ impl Repository {
         mode: PutMode,
     ) -> Result<()> {
         let json = serde_json::to_vec(value).expect("the value is plain data");
-        self.store.put(work, name, envelope::close(name, &[], self.key.as_ref(), &json), mode)
+        self.store.put(work, name, envelope::close(name, Format::OLDER, self.key.as_ref(), &json), mode)
     }
 
     pub(crate) fn get(&self, work: &Work, name: &str) -> Result<Vec<u8>> {
@@ -170,9 +170,8 @@ impl Repository {
         Ok(KvfReader::over(Arc::new(MemoryFile::from(body)), Path::new(&self.store.show(name)))?)
     }
 
-    /// Whether one of the files read so far names a format feature.
-    pub(crate) fn has_read(&self, feature: &str) -> bool {
-        self.features_read.lock().contains(feature)
+    pub(crate) fn format_read(&self) -> Format {
+        *self.format_read.lock()
     }
 
     pub(crate) fn damaged(&self, name: &str, what: impl ToString) -> Error {
@@ -181,21 +180,18 @@ impl Repository {
 
     fn body(&self, name: &str, file: Option<Vec<u8>>) -> Result<Vec<u8>> {
         let file = file.ok_or_else(|| Error::Missing { file: self.store.show(name) })?;
-        let is_known = |feature: &str| {
-            self.features
-                .is_known(feature)
-                .then(|| self.features_read.lock().insert(feature.to_owned()))
-                .is_some()
-        };
-        let opened = envelope::open(name, is_known, self.key.as_ref(), file);
-        opened.map_err(|fault| error_of(fault, self.store.show(name)))
+        let opened = envelope::open(name, self.key.as_ref(), file);
+        let (format, body) = opened.map_err(|fault| error_of(fault, self.store.show(name)))?;
+        let mut highest = self.format_read.lock();
+        *highest = format.max(*highest);
+        Ok(body)
     }
 }
 
 fn marker(work: &Work, store: &Store) -> Result<Option<Marker>> {
     let Some(file) = store.get(work, &[MARKER])?.pop().flatten() else { return Ok(None) };
-    let json =
-        envelope::open(MARKER, |_| false, None, file).map_err(|fault| error_of(fault, store.show(MARKER)))?;
+    let (_, json) =
+        envelope::open(MARKER, None, file).map_err(|fault| error_of(fault, store.show(MARKER)))?;
     serde_json::from_slice(&json)
         .map_err(|error| Error::Damaged { file: store.show(MARKER), what: error.to_string() })
 }

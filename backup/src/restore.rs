@@ -33,9 +33,9 @@ impl Restore {
         })
     }
 
-    /// Whether the restored rows may have a format feature.
-    pub fn may_have(&self, feature: &str) -> bool {
-        self.repository.has_read(feature)
+    /// The highest format of the files that have been read so far.
+    pub fn format(&self) -> cluster::Format {
+        self.repository.format_read()
     }
 
     pub fn plan(&self) -> &Plan {

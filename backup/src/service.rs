@@ -26,9 +26,7 @@ use txn::{ReadView, TxnDb, Uncancellable};
 use crate::error::wrong;
 use crate::state::{Remembered, Scheduled, Target};
 use crate::store::Location;
-use crate::{
-    ClusterId, Error, Features, OwnershipPolicy, Repository, RepositoryConfig, Result, Schedule, Work,
-};
+use crate::{ClusterId, Error, OwnershipPolicy, Repository, RepositoryConfig, Result, Schedule, Work};
 
 /// Each archive copies all commits.
 const MAX_SCHEDULES: usize = 8;
@@ -36,7 +34,6 @@ const MAX_SCHEDULES: usize = 8;
 /// See the module documentation.
 pub struct Service {
     db: Arc<TxnDb>,
-    features: Arc<dyn Features>,
     state: Arc<Remembered>,
     /// By the schedule's id.
     runs: Mutex<HashMap<u32, Arc<Run>>>,
@@ -84,10 +81,10 @@ pub struct ScheduleStatus {
 
 impl Service {
     /// Must be called before garbage collection first runs: from here on it waits for the archives.
-    pub async fn open(db: Arc<TxnDb>, features: Arc<dyn Features>) -> Result<Arc<Service>> {
+    pub async fn open(db: Arc<TxnDb>) -> Result<Arc<Service>> {
         let state = Remembered::load(&db).await?;
         let (runs, target_locks, running, followers, stopping) = Default::default();
-        let service = Service { db, features, state, runs, target_locks, running, followers, stopping };
+        let service = Service { db, state, runs, target_locks, running, followers, stopping };
         service.state.get().schedules.into_iter().for_each(|scheduled| drop(service.enter(scheduled)));
         Ok(Arc::new(service))
     }
@@ -131,9 +128,9 @@ impl Service {
         place: &RepositoryConfig,
         ownership: OwnershipPolicy,
     ) -> Result<(Repository, ClusterId)> {
-        let (writer, place, features) = (self.state.writer().await?, place.clone(), self.features.clone());
+        let (writer, place, db) = (self.state.writer().await?, place.clone(), self.db.clone());
         Work::run(move |work| {
-            let repository = Repository::open(work, &place, features)?;
+            let repository = Repository::open(work, &place)?.for_source(move || db.format());
             writer.claim(work, &repository, ownership).map(|()| (repository, writer.cluster))
         })
         .await

@@ -5,7 +5,7 @@
 //!
 //! | field | bytes | meaning |
 //! |---|---|---|
-//! | format | 1 | 1: one span. 2: several (format feature `span-sets`). 3: as 2, of a range that has ceded spans (`span-moves`). 4: as 2, of a placed range (`partial-replicas`) |
+//! | format | 1 | 1: one span. 2: several. 3: as 2, of a range that has ceded spans. 4: as 2, of a placed range |
 //! | range | varint | id of the range and its group |
 //! | spans | varint | how many follow; not in format 1 |
 //! | span | varint, n, varint, n | lower and upper bound (user keys); an empty upper bound is open |
@@ -91,7 +91,7 @@ impl Placed {
 pub enum SplitAt {
     /// All from this key on.
     Key(Vec<u8>),
-    /// Those in these spans. Needs the format feature `span-sets`.
+    /// Those in these spans.
     Spans(SpanSet),
 }
 

@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+pub use crate::proto::admin::FailureTolerance;
 use storage::engine::RangeId;
 
 use crate::members::MemberState;
@@ -58,7 +58,7 @@ pub enum Replication {
     Reported(Vec<ReplicaLag>),
     /// The range or its leader is new, and a report is expected.
     Pending,
-    /// Its leader sends no reports, as a node of an older version does.
+    /// Its leader's reports are overdue.
     Unreported,
     /// No node has served it for longer than a statement waits.
     Leaderless,
@@ -134,18 +134,6 @@ enum VoterState {
     DiskFull,
     Silent,
     Down,
-}
-
-/// How many nodes may fail, whichever they are, while every range goes on committing.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct FailureTolerance {
-    pub current: u64,
-    /// The number when all voters are live and have caught up.
-    pub nominal: u64,
-    /// The nominal number of the global ranges alone.
-    pub global: u64,
-    /// The placed range that makes `current` lower than the global ranges would, and its state.
-    pub limited_by: Option<String>,
 }
 
 /// Takes time in proportion to the number of replicas. `nodes` are the members that are not removed.

@@ -9,7 +9,7 @@
 //! | `0x02 · 1 u64 BE · 0x10` | limit of the timestamp oracle, u64 BE |
 //! | `0x02 · 1 u64 BE · 0x11 · name` | next id of an allocator, u64 BE |
 //! | `0x02 · 1 u64 BE · 0x12 · node u64 BE` | a node (`members`) |
-//! | `0x02 · 1 u64 BE · 0x13` | the format features that every member must know (`members`) |
+//! | `0x02 · 1 u64 BE · 0x13` | the cluster's format (`members`) |
 //! | `0x02 · 1 u64 BE · 0x14 · range u64 BE` | the directory: a copy of a placed range's descriptor |
 //! | `0x02 · 1 u64 BE · 0x18` | timestamp of the last recovery that may have lost commits, u64 BE |
 //! | `0x02 · 1 u64 BE · 0x19` | timestamp of the last recovery from one node, even to a consistent earlier state, u64 BE |
@@ -54,7 +54,7 @@ const FENCE: u8 = 0x01;
 const TSO_LIMIT: u8 = 0x10;
 const ALLOCATOR: u8 = 0x11;
 const NODE: u8 = 0x12;
-const FEATURES: u8 = 0x13;
+const FORMAT: u8 = 0x13;
 const DIRECTORY: u8 = 0x14;
 const DATA_LOSS: u8 = 0x18;
 const RECOVERED_ALONE: u8 = 0x19;
@@ -210,8 +210,8 @@ pub(crate) fn node(id: NodeId) -> Vec<u8> {
     key
 }
 
-pub(crate) fn features() -> Vec<u8> {
-    range_local(META, FEATURES)
+pub(crate) fn format() -> Vec<u8> {
+    range_local(META, FORMAT)
 }
 
 pub(crate) fn rotation() -> Vec<u8> {
@@ -231,7 +231,7 @@ pub fn stored_epochs(snapshot: &AnySnapshot) -> Result<Option<Vec<u8>>> {
 
 /// Whether `Members` has a copy of what a key of the engine holds.
 pub(crate) fn is_of_members(key: &[u8]) -> bool {
-    node_of(key).is_some() || key.starts_with(&features()) || key.starts_with(&rotation())
+    node_of(key).is_some() || key.starts_with(&format()) || key.starts_with(&rotation())
 }
 
 /// The records of all nodes.

@@ -24,7 +24,7 @@
 //! replicas. `ranges` finds the range of a key; ranges of tables split (`driver::split`, at a key that `split` chooses). `env`
 //! is the clock, `limits` every bound. `metrics` and `latency` count what has happened.
 //! A range also has what large transactions `spill` of its keys. `removal` deletes the keys of a replica that leaves.
-//! `version` identifies the build.
+//! `version` identifies the build, and `format` what it can read.
 //! `os` has the calls that differ between operating systems.
 //!
 //! Locks, in order: the liveness, the log (loop thread only), mailbox and queues of `net`. None is held across a wait.
@@ -33,6 +33,7 @@ pub mod descriptor;
 pub mod driver;
 pub mod env;
 pub mod error;
+pub mod format;
 pub mod handler;
 pub mod health;
 pub mod keys;
@@ -69,6 +70,7 @@ use storage::engine::RangeId;
 pub use descriptor::{Descriptor, SplitAt};
 pub use env::{Env, SystemEnv};
 pub use error::{Error, ProposeError, Result};
+pub use format::Format;
 pub use handler::{NoHandler, RangeHandler};
 pub use lease::{Lease, Leaseholder, Term};
 pub use liveness::Liveness;

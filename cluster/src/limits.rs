@@ -110,8 +110,6 @@ pub const MAX_RETAINED_BYTES: u64 = 4 << 30;
 pub const MAX_FRAME_QUEUE_BYTES: usize = 3 * MAX_BATCH_BYTES;
 /// Nodes of a cluster, without the removed ones.
 pub const MAX_MEMBERS: usize = 256;
-/// While a member does not know placed ranges: it could not read a descriptor with more replicas.
-pub const MAX_MEMBERS_OF_OLD_FORMAT: usize = 32;
 /// A voter that has not been heard for this long loses its vote to a spare node, unless the node is configured otherwise.
 pub const REPLACE_AFTER: Duration = Duration::from_secs(60);
 

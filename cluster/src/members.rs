@@ -1,12 +1,13 @@
 //! The nodes of the cluster: records of the meta group (`keys`), and the copy that each node keeps in memory.
 //!
-//! A record is the JSON of a [`Member`]. An empty one represents a node that has never had a network. Beside them lie the names
-//! of the format features that the data has, as a JSON array, and the record of a `rotation`.
+//! A record is the JSON of a [`Member`]. An empty one represents a node that has never had a network. Beside them lie the
+//! cluster's `format`, as a JSON array of names, and the record of a `rotation`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
 
 use arc_swap::ArcSwap;
 use serde::{Deserialize, Serialize};
@@ -14,7 +15,7 @@ use storage::engine::{AnySnapshot, Iter as _, ReadMode, Snapshot as _, Space, Wr
 use storage::mvcc::read_version;
 
 use crate::rotation::Rotation;
-use crate::{NodeId, Result, keys};
+use crate::{Format, NodeId, Result, keys};
 
 /// A node, as the cluster knows it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,11 +36,18 @@ pub struct Profile {
     pub address: String,
     pub sql_address: String,
     pub locality: Locality,
-    /// Of its program.
+    /// The version of its program.
     pub version: String,
-    /// Names of the format features that its program can read. Nothing is written that a member does not know.
+    /// The [`Format::known_names`] of its program.
     #[serde(serialize_with = "put_names", deserialize_with = "names")]
     pub knows: Arc<[String]>,
+}
+
+impl Profile {
+    /// The highest format that the node can read.
+    pub fn format(&self) -> Format {
+        Format::of_names(self.knows.iter())
+    }
 }
 
 fn put_names<S: serde::Serializer>(names: &[String], serializer: S) -> Result<S::Ok, S::Error> {
@@ -171,13 +179,13 @@ impl Member {
 #[derive(Default)]
 pub struct Members {
     records: ArcSwap<BTreeMap<NodeId, Member>>,
-    features: ArcSwap<BTreeSet<String>>,
+    format: AtomicU32,
     rotation: ArcSwap<Option<Rotation>>,
 }
 
-/// Adds the names of all format features to a batch for the meta group.
-pub(crate) fn put_features(batch: &mut WriteBatch, features: &BTreeSet<String>) {
-    keys::put(batch, keys::features(), &serde_json::to_vec(features).expect("texts are JSON"));
+/// Adds the cluster's format to a batch for the meta group.
+pub(crate) fn put_format(batch: &mut WriteBatch, format: Format) {
+    keys::put(batch, keys::format(), &serde_json::to_vec(&format.known_names()).expect("texts are JSON"));
 }
 
 impl Members {
@@ -195,9 +203,9 @@ impl Members {
         self.records.load().values().filter(|member| member.state != MemberState::Removed).cloned().collect()
     }
 
-    /// The format features that the data may have: a member must know them.
-    pub fn features(&self) -> Arc<BTreeSet<String>> {
-        self.features.load_full()
+    /// The format that every member must be able to read.
+    pub fn format(&self) -> Format {
+        Format(self.format.load(SeqCst)).max(Format::OLDER)
     }
 
     pub(crate) fn rotation(&self) -> Option<Rotation> {
@@ -218,8 +226,9 @@ impl Members {
             all.insert(id, member);
             more = records.next()?;
         }
-        let features = keys::get(snapshot, &keys::features())?.map(|names| serde_json::from_slice(&names));
-        self.features.store(Arc::new(features.transpose().map_err(|_| malformed())?.unwrap_or_default()));
+        let names = keys::get(snapshot, &keys::format())?.map(|names| serde_json::from_slice(&names));
+        let names: Vec<String> = names.transpose().map_err(|_| malformed())?.unwrap_or_default();
+        self.format.store(Format::of_names(names).0, SeqCst);
         let rotation = keys::get(snapshot, &keys::rotation())?.map(|record| serde_json::from_slice(&record));
         self.rotation.store(Arc::new(rotation.transpose().map_err(|_| malformed())?));
         self.records.store(Arc::new(all));

@@ -2,12 +2,12 @@
 //!
 //! - A node finds its cluster (`join`, `bootstrap`) and keeps who it is in its data directory (`identity`, `tls`, `verifier`).
 //! - Every connection begins the same way (`link`), and says what it is for. The `port` takes them in, by its `connection_limit`.
-//!   It is a `stream` with or without TLS. Its messages are protobuf (`wire`), or `legacy` towards a node of release 0.1.0.
+//!   It is a `stream` with or without TLS. Its messages are protobuf (`wire`).
 //! - Towards each other node there is one for heartbeats and one for frames (`peers`), so that a lease acknowledgement
 //!   never waits behind data; each is recreated when no `keepalive` comes. A snapshot has one of its own (`transfer`), and so has
 //!   each client that is handed on. Remote `reads` keep some open. The `resolver` caches their addresses.
 //! - A `request` comes from a node or an operator; the leader handles it (`admin`, `lost_ranges`). `timers` is what every node does
-//!   by itself. `features` keeps nodes of different versions from data that they cannot read.
+//!   by itself. `format` keeps nodes of different versions from data that they cannot read.
 //! - A `rotation` replaces the certificate authority and the join token.
 //!
 //! Four threads: `heartbeat` has the heartbeats and their timer and nothing else, `reads` the remote reads, `tasks` the rows of
@@ -16,12 +16,11 @@
 mod admin;
 mod bootstrap;
 mod connection_limit;
-mod features;
+mod format;
 mod identity;
 mod join;
 mod keepalive;
 mod latency;
-mod legacy;
 mod link;
 mod lost_ranges;
 mod peers;
@@ -49,19 +48,18 @@ use tokio::sync::{oneshot, watch};
 
 use crate::limits::{CLIENT_LINK_TIMEOUT, SNAPSHOT_RATE};
 use crate::members::Profile;
+pub use crate::proto::admin::{BlockingNode, LostRange, RangeNote};
 use crate::snapshot::Inbox;
-use crate::{Env, Node, NodeId, Term};
+use crate::{Env, Format, Node, NodeId, Term};
 pub use connection_limit::{ConnectionLimit, ConnectionPermit};
-pub use features::FeatureGateError;
 pub use identity::{ClusterId, Identity, Security};
 pub use join::{JoinOptions, enter};
 pub use link::{Link, Rejection};
-pub use request::{LostRange, MAX_RANGE_NOTES, Operator, RangeNote, Status};
-pub use rotation::{BlockingNode, CredentialStatus, RotationRequest};
+pub use request::{MAX_RANGE_NOTES, Operator, Status};
+pub use rotation::{CredentialStatus, RotationRequest};
 pub use stream::MaybeTlsStream;
 pub use tls::{crypto_provider, new_tls_key};
 pub use verifier::ServerVerifier;
-pub use wire::Encoding;
 
 /// An error of communication between nodes.
 #[derive(Debug, thiserror::Error)]
@@ -98,11 +96,8 @@ pub trait Host: Send + Sync + 'static {
         Some(vec![])
     }
 
-    /// The format features that this node's directory names: the first node may have had them before its cluster.
-    fn needs(&self) -> Vec<String>;
-
-    /// Adds one of them, durably. Unlike the other methods, it is called on a thread that may wait.
-    fn name_feature(&self, _feature: &str) -> std::io::Result<()> {
+    /// Records durably that the data directory holds this format. Unlike the other methods, it is called on a thread that may wait.
+    fn store_format(&self, _: Format) -> std::io::Result<()> {
         Ok(())
     }
 }
@@ -212,14 +207,9 @@ impl Net {
         Ok(link)
     }
 
-    /// A connection for statements to a follower, on the caller's runtime. Only the same build can run them, so they have no
-    /// legacy encoding.
+    /// A connection for statements to a follower, on the caller's runtime.
     pub async fn query_link(&self, follower: NodeId) -> Result<Link, NetError> {
-        let link = self.dial(follower, link::Purpose::Query).await?;
-        match link.encoding() {
-            Encoding::Protobuf => Ok(link),
-            Encoding::Legacy => Err(Rejection::Later("it runs an older version".to_owned()).into()),
-        }
+        self.dial(follower, link::Purpose::Query).await
     }
 
     /// A connection for one request of `history.proto`, on the caller's runtime.
@@ -262,7 +252,7 @@ impl Net {
         if let Some(round_trip) = to.and_then(|to| self.simulated_latency(to)) {
             socket = latency::delayed(socket, round_trip).await?;
         }
-        let dialer = link::Dialer::Node { identity: &self.identity, address: self.address(), to };
+        let dialer = link::Dialer::Node { identity: &self.identity, profile: &self.profile, to };
         let dialed = link::open(socket, dialer, purpose).await;
         if let Err(NetError::Rejected(rejection)) = &dialed {
             self.heed(rejection);

@@ -209,6 +209,11 @@ impl Node {
         &self.shared.members
     }
 
+    /// The format that may be written now. It only rises.
+    pub fn format(&self) -> crate::Format {
+        if self.has_network { self.members().format() } else { crate::Format::CURRENT }
+    }
+
     /// How the others keep up; empty unless this node leads.
     pub fn followers(&self) -> Arc<Followers> {
         self.shared.followers.load_full()

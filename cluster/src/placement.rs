@@ -15,6 +15,3 @@ pub use policy::{DEFAULT_REPLICAS, MAX_VOTERS, Policy, Replicas, Survive};
 pub use replicas::{Condition, Move, NodeView, Plan, RangeView, Reason, plan};
 pub use target::Target;
 pub(crate) use voters::{Candidate, Health, voters};
-
-/// The format feature that a cluster needs before it places a range.
-pub const PARTIAL_REPLICAS: &str = "partial-replicas";

@@ -8,9 +8,6 @@ use storage::engine::WriteBatch;
 
 use crate::keys;
 
-/// The format feature of the record, of the requests between members, and of the new fields in `NODE`.
-pub const CREDENTIAL_ROTATION: &str = "credential-rotation";
-
 /// What each member does, in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]

@@ -1,4 +1,4 @@
-//! The spill areas that belong to the ranges of their rows (format feature `range-spills`), in the intent space.
+//! The spill areas that belong to the ranges of their rows, in the intent space.
 //!
 //! | key | holds |
 //! |---|---|

@@ -74,7 +74,7 @@ async fn recover(endpoint: &Endpoint, lost_nodes: Vec<NodeId>, accepts_loss: boo
     let line = |LostRange { range, survivor, contents }| {
         let fate = match survivor {
             _ if contents.is_empty() => "holds no table".to_owned(),
-            Some(node) => format!("keeps what node {} has, and may lose its last commits", node.0),
+            Some(node) => format!("keeps what node {node} has, and may lose its last commits"),
             None => "loses all its rows".to_owned(),
         };
         format!(
@@ -204,12 +204,8 @@ fn summary(status: &Status) -> String {
             let limit = it.limited_by.as_ref().map(|range| format!("the limit is {range}"));
             (it.current, Vec::from_iter(limit.into_iter().chain(it.placement_warning())))
         }
-        None => {
-            let note = status
-                .leader
-                .map(|_| "the leader is of an older version, which does not count placed ranges".to_owned());
-            ((live - behind).saturating_sub(voters.len() / 2 + 1) as u64, Vec::from_iter(note))
-        }
+        // The leader has only just got or lost its lease.
+        None => (0, vec![]),
     };
     let notes = String::from_iter(notes.iter().map(|note| format!("\n         {note}")));
     let leader = status.leader.zip(status.term).map(|(id, term)| format!("node {}, term {term}", id.0));

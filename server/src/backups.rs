@@ -6,10 +6,9 @@ pub mod commands;
 pub mod restore;
 mod snapshot;
 
-use crate::store::{self, Store};
 use backup::{
-    BackupId, Contents, DroppedSpans, Features, Manifest, OwnershipPolicy, Repository, Restore, Service,
-    TakeRequest, Work,
+    BackupId, Contents, DroppedSpans, Manifest, OwnershipPolicy, Repository, Restore, Service, TakeRequest,
+    Work,
 };
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -26,52 +25,16 @@ use txn::TxnDb;
 /// The backups of one lease.
 pub(crate) struct LeaderBackups {
     pub(crate) service: Arc<Service>,
-    features: Arc<dyn Features>,
-    /// Absolute. Changes are sorted there.
+    db: Arc<TxnDb>,
+    /// The absolute path of the data directory, where a restore sorts changes.
     data_dir: PathBuf,
 }
 
-/// What this build can read, and what a data directory holds of that.
-struct StoredFeatures(Option<Arc<Store>>);
-
-impl Features for StoredFeatures {
-    fn in_use(&self) -> Vec<String> {
-        let named = self.0.iter().flat_map(|store| store.features());
-        named
-            .filter(|name| {
-                ![
-                    store::CLUSTER,
-                    store::RANGE_LEADERS,
-                    store::DIRECT_COMMITS,
-                    store::RANGE_SPILLS,
-                    store::STORED_EPOCHS,
-                    store::PENDING_RESTORE,
-                    cluster::rotation::CREDENTIAL_ROTATION,
-                ]
-                .contains(&name.as_str())
-            })
-            .collect()
-    }
-
-    fn is_known(&self, name: &str) -> bool {
-        store::known().any(|known| known == name)
-    }
-}
-
-pub(crate) fn features_of(store: &Arc<Store>) -> Arc<dyn Features> {
-    Arc::new(StoredFeatures(Some(store.clone())))
-}
-
 impl LeaderBackups {
-    pub(crate) async fn open(
-        db: &Arc<TxnDb>,
-        store: &Arc<Store>,
-        dir: &Path,
-    ) -> backup::Result<Arc<LeaderBackups>> {
-        let features = features_of(store);
-        let service = Service::open(db.clone(), features.clone()).await?;
+    pub(crate) async fn open(db: &Arc<TxnDb>, dir: &Path) -> backup::Result<Arc<LeaderBackups>> {
+        let service = Service::open(db.clone()).await?;
         let data_dir = std::path::absolute(dir).unwrap_or_else(|_| dir.to_owned());
-        Ok(Arc::new(LeaderBackups { service, features, data_dir }))
+        Ok(Arc::new(LeaderBackups { service, db: db.clone(), data_dir }))
     }
 
     fn require_elsewhere(&self, place: &backup::RepositoryConfig) -> Result<()> {
@@ -111,25 +74,29 @@ impl Backups for LeaderBackups {
             backup: target.backup.map(BackupId),
             database: Some(target.database),
         };
-        let (place, features, scratch) = (place_of(place), self.features.clone(), self.data_dir.clone());
+        let (place, scratch) = (place_of(place), self.data_dir.clone());
         async move {
             if target.at.is_some() || target.backup.is_none() {
                 self.service.catch_up(&place, target.at).await.map_err(sql_error)?;
             }
             let cluster = self.service.cluster();
             let opened = Work::run(move |work| {
-                let restore = Restore::new(work, Repository::open(work, &place, features)?, target)?;
+                let restore = Restore::new(work, Repository::open(work, &place)?, target)?;
                 snapshot::Opened::new(work, restore, scratch, cluster)
             });
-            Ok(Box::new(opened.await.map_err(sql_error)?) as _)
+            let opened = opened.await.map_err(sql_error)?;
+            if opened.format() > self.db.format() {
+                sql::node::require_format(&self.db, "a backup of this version")?;
+            }
+            Ok(Box::new(opened) as _)
         }
         .boxed()
     }
 
     fn list(&self, place: BackupLocation) -> BoxFuture<'_, Result<BackupListing>> {
-        let (place, features) = (place_of(place), self.features.clone());
+        let place = place_of(place);
         let listing = Work::run(move |work| {
-            let contents = Contents::read(work, &Repository::open(work, &place, features)?)?;
+            let contents = Contents::read(work, &Repository::open(work, &place)?)?;
             Ok(BackupListing {
                 backups: contents
                     .backups

@@ -22,15 +22,14 @@ use crate::config::{ClusterConfig, Config};
 use crate::encryption::{self, Rotation};
 use crate::history::History;
 use crate::private::make_private;
-use crate::store::{self, Store};
+use crate::store::Store;
 use cluster::driver::Network;
 use cluster::keys::FIRST_DATA;
 use cluster::liveness::Timeouts;
 use cluster::members::Profile;
 use cluster::net::{self, Identity, JoinOptions, Net};
-use cluster::rotation::CREDENTIAL_ROTATION;
 use cluster::snapshot::Inbox;
-use cluster::{Env, NodeId, NodeOptions, ReserveOptions, SystemEnv};
+use cluster::{Env, Format, NodeId, NodeOptions, ReserveOptions, SystemEnv};
 use sql::catalog::store::has_catalog;
 use sql::resources::NodeMemory;
 use sql::vector_index::{Maintenance, VectorStoreOptions};
@@ -98,9 +97,6 @@ impl Node {
         if let Some((cluster, ports)) = config.cluster.as_ref().zip(ports) {
             let entered = enter(&dir, cluster, ports, env.clone()).await.map_err(|e| e.to_string())?;
             store.joins().map_err(|e| e.to_string())?;
-            if entered.identity().has_rotated() {
-                store.name(CREDENTIAL_ROTATION).map_err(|e| e.to_string())?;
-            }
             entered.set_snapshot_rate(cluster.snapshot_rate);
             cluster.region_latency.into_iter().for_each(|latency| entered.simulate_region_latency(latency));
             let (transport, replace_after) = (entered.clone(), cluster.replace_after);
@@ -118,6 +114,10 @@ impl Node {
         let cluster = opened.await.map_err(|e| format!("the node did not start: {e}"))??;
         if net.is_none() && cluster.leader().is_none() {
             return Err(format!("the node did not start: {}", cluster::Error::NotAlone));
+        }
+        // The directory of a cluster node follows its cluster (`Host::store_format`).
+        if net.is_none() {
+            store.raise(Format::CURRENT).map_err(|e| e.to_string())?;
         }
         let vectors = Maintenance::start(VectorStoreOptions {
             node: cluster.clone(),
@@ -203,7 +203,7 @@ async fn enter(
         Some((host, _)) => format!("{host}:{}", ports.sql.port()),
         None => ports.sql.to_string(),
     };
-    let (version, knows) = (cluster::version::full().to_owned(), store::known().map(str::to_owned).collect());
+    let (version, knows) = (cluster::version::full().to_owned(), Format::CURRENT.known_names().into());
     let join_options = JoinOptions {
         dir: dir.to_owned(),
         has_data: dir.join(LOG).try_exists()?,

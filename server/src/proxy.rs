@@ -4,16 +4,15 @@
 //! - `client_connection` routes a client to such a node, which may be this one. `placement` chooses it.
 //! - `relay` copies the client's bytes to a remote node and back. Below, "the leader" is that node, a gateway included.
 //! - `tunnel` defines the handshake and the control messages; `demultiplexer` separates them from the client's messages.
-//! - `wire` converts them to protobuf. `legacy` has the encodings for a node of release 0.1.0.
+//! - `wire` converts the handshake to protobuf.
 //! - `multiplexer` multiplexes many clients over one connection between nodes.
 //! - `session_migration` is the leader's side: it checks the lease before each response and hands idle sessions over.
 
 pub(crate) mod client_connection;
 mod demultiplexer;
-mod legacy;
 pub(crate) mod multiplexer;
 mod placement;
 mod relay;
 pub(crate) mod session_migration;
 pub(crate) mod tunnel;
-mod wire;
+pub(crate) mod wire;

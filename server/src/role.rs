@@ -270,7 +270,11 @@ impl Role {
     /// For one lease. The leader services start once: work that the first instance had begun would meet the second one's.
     async fn lead(self: &Arc<Role>, leader: Leader) -> Result<(), String> {
         if let Some(net) = &self.node.net {
-            net.check_own_features(leader.members()).map_err(|rejection| rejection.to_string())?;
+            net.check_own_format(leader.members()).map_err(|rejection| rejection.to_string())?;
+            // If this write fails, so do those of the sessions, and the network's timer tries again.
+            if let Err(error) = net.raise_format(&leader).await {
+                tracing::warn!(%error, "the cluster's format is not raised yet");
+            }
         }
         self.node.check_catalog()?;
         self.serving.send_replace(Serving::Soon);

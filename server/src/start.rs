@@ -262,13 +262,9 @@ impl Host for RpcHost {
         }
     }
 
-    fn name_feature(&self, feature: &str) -> std::io::Result<()> {
+    fn store_format(&self, format: cluster::Format) -> std::io::Result<()> {
         let listener = self.0.upgrade().ok_or_else(|| std::io::Error::other("it is shutting down"))?;
-        listener.shared.role.node.store.name(feature).map_err(std::io::Error::other)
-    }
-
-    fn needs(&self) -> Vec<String> {
-        self.0.upgrade().map(|listener| listener.shared.role.node.store.features()).unwrap_or_default()
+        listener.shared.role.node.store.raise(format).map_err(std::io::Error::other)
     }
 }
 

@@ -2,70 +2,34 @@
 //!
 //! | File | Content |
 //! |---|---|
-//! | `STORE` | `phantomdb-store <format>`: 1 or 2. Written when the first start is done |
-//! | `FEATURES` | for each feature that a reader must know, of its catalog or `cluster`, a line: its name, a blank, the version of PhantomDB that named it |
+//! | `STORE` | `phantomdb-store <format>` (`cluster::format`). It is written when the first start is done |
+//! | `FEATURES` | a line for each state of the directory, such as `cluster`: its name, a blank, and the version that wrote it |
 //! | `INITIALIZED` | nothing: this cluster node has held a catalog. Its `STORE` does not say so, since it is written when the node joins |
 //! | `RESTORING` | nothing: a restore has begun and not ended |
 //!
-//! Builds that read format 1 alone do not look at `FEATURES`, and cannot read the versions that rows leave when their key
-//! changes. So a directory becomes format 2 when it is opened; nothing else in it has to change for that.
+//! The releases before format 3 also list names of features in `FEATURES`, and refuse one that they do not know. Several of them write
+//! 2 into `STORE`, so during a rolling upgrade such a name keeps out all but the previous one.
 //!
-//! Each file is replaced as a whole, before the record that needs it. A crash in between leaves a directory that requires more
-//! than it needs.
+//! Each file is replaced as a whole.
 
-use cluster::placement::PARTIAL_REPLICAS;
-use cluster::rotation::CREDENTIAL_ROTATION;
+use cluster::Format;
 use parking_lot::Mutex;
-use sql::catalog::{FEATURES, Feature, Requirements};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use storage::vfs::{KEYS, RealVfs, Vfs, read_file, replace_file};
 
 const WORD: &str = "phantomdb-store";
 const VERSION: &str = env!("CARGO_PKG_VERSION");
-/// The directory belongs to a cluster node. A build that does not know that would take it for the whole database.
-pub(crate) const CLUSTER: &str = "cluster";
-/// Nodes other than the meta leader may run sessions and lead ranges. Like `CLUSTER`, it says nothing about the rows.
-pub(crate) const RANGE_LEADERS: &str = "range-leaders";
-/// Gateways coordinate commits, and their records and intents name their epochs.
-pub(crate) const DIRECT_COMMITS: &str = "direct-commits";
-/// The spill area of a large transaction lies in the ranges of its rows. Gateways know no other.
-pub(crate) const RANGE_SPILLS: &str = "range-spills";
-/// The meta group stores the epochs of gateways. A meta leader that ignored them would give their locks away.
-pub(crate) const STORED_EPOCHS: &str = "stored-epochs";
-/// What a cluster needs before it spreads, the newest first.
-pub(crate) const GATEWAY_FEATURES: [&str; 3] = [STORED_EPOCHS, RANGE_SPILLS, DIRECT_COMMITS];
-/// The rows of the tables may still be in a backup. A node that did not know that would serve them as empty.
-pub(crate) const PENDING_RESTORE: &str = "pending-restore";
+/// The directory belongs to a cluster node, and so may not hold the whole database.
+const CLUSTER: &str = "cluster";
+/// The rows of the tables may still be in a backup.
+const PENDING_RESTORE: &str = "pending-restore";
 /// The files are encrypted. This concerns neither other nodes nor backups.
 pub(crate) const ENCRYPTION: &str = "encryption";
 pub(crate) const RESTORING: &str = "RESTORING";
 const INITIALIZED: &str = "INITIALIZED";
-
-/// The features that this build can read.
-pub(crate) fn known() -> impl Iterator<Item = &'static str> {
-    FEATURES.iter().map(|feature| feature.name).chain([
-        CLUSTER,
-        RANGE_LEADERS,
-        DIRECT_COMMITS,
-        RANGE_SPILLS,
-        STORED_EPOCHS,
-        PENDING_RESTORE,
-        PARTIAL_REPLICAS,
-        CREDENTIAL_ROTATION,
-    ])
-}
-
-/// Whether a node that knows these features has this build's transaction protocol.
-pub(crate) fn knows_gateways(known: &[String]) -> bool {
-    GATEWAY_FEATURES.iter().all(|feature| known.iter().any(|name| name == feature))
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Format {
-    One = 1,
-    Two = 2,
-}
+/// Format 1 has no `FEATURES`, and its builds cannot read the versions that rows leave when their key changes.
+const LOWEST_WRITTEN: Format = Format(2);
 
 /// A data directory that this build may open.
 #[derive(Debug)]
@@ -79,7 +43,9 @@ struct StoreState {
     /// There is no `STORE` yet.
     is_new: bool,
     has_initialized_file: bool,
-    /// By name: the version that named it.
+    /// The number in `STORE`, or the one that it will get.
+    format: Format,
+    /// The lines of `FEATURES`: each name with the version that wrote it.
     features: BTreeMap<String, String>,
 }
 
@@ -114,32 +80,39 @@ impl Store {
         let mut features = BTreeMap::new();
         for line in read(&dir.join("FEATURES"))?.unwrap_or_default().lines() {
             let (name, version) = line.split_once(' ').unwrap_or((line, "of another version"));
-            if name != ENCRYPTION && !known().any(|known| known == name) {
-                return Err(format!(
-                    "{} was written by a newer version: it has {name}, written by PhantomDB {version}, which this \
-                     PhantomDB {VERSION} does not know",
-                    dir.display()
-                ));
-            }
             features.insert(name.to_owned(), version.to_owned());
         }
         let has_initialized_file = read(&dir.join(INITIALIZED))?.is_some();
-        let state = StoreState { is_new: format.is_none(), has_initialized_file, features };
-        let store = Store { dir: dir.to_owned(), state: Mutex::new(state) };
-        if format == Some(Format::One) {
-            write_format(dir).map_err(|error| error.to_string())?;
+        if format.is_some_and(|format| format < LOWEST_WRITTEN) {
+            write_format(dir, LOWEST_WRITTEN).map_err(|error| error.to_string())?;
         }
-        Ok(store)
+        let (is_new, format) = (format.is_none(), format.map_or(LOWEST_WRITTEN, |it| it.max(LOWEST_WRITTEN)));
+        let state = StoreState { is_new, has_initialized_file, format, features };
+        Ok(Store { dir: dir.to_owned(), state: Mutex::new(state) })
     }
 
-    /// A restore has made the directory whole. Its first start names the features of its catalog, but cannot see the `others`.
-    pub(crate) fn restored<'n>(dir: &Path, others: impl Iterator<Item = &'n str>) -> storage::Result<()> {
-        let names = others.chain(RealVfs.exists(&dir.join(KEYS))?.then_some(ENCRYPTION));
-        let lines: String = names.map(|name| format!("{name} {VERSION}\n")).collect();
+    /// From now on, no release below this format opens the directory.
+    pub(crate) fn raise(&self, format: Format) -> storage::Result<()> {
+        if format == LOWEST_WRITTEN {
+            return self.name(&format.name());
+        }
+        let mut state = self.state.lock();
+        if format > state.format && !state.is_new {
+            write_format(&self.dir, format)?;
+        }
+        state.format = format.max(state.format);
+        Ok(())
+    }
+
+    /// A restore has made the directory whole, except for the rows that `is_pending` leaves to the cluster.
+    pub(crate) fn restored(dir: &Path, is_pending: bool) -> storage::Result<()> {
+        let states = [(PENDING_RESTORE, is_pending), (ENCRYPTION, RealVfs.exists(&dir.join(KEYS))?)];
+        let lines: String =
+            states.iter().filter(|it| it.1).map(|(name, _)| format!("{name} {VERSION}\n")).collect();
         if !lines.is_empty() {
             replace_file(&RealVfs, &dir.join("FEATURES"), lines.as_bytes())?;
         }
-        write_format(dir)?;
+        write_format(dir, Format::CURRENT)?;
         RealVfs.remove(&dir.join(RESTORING))?;
         RealVfs.sync_dir(dir)
     }
@@ -187,7 +160,7 @@ impl Store {
     fn write_first_format(&self) -> storage::Result<()> {
         let mut state = self.state.lock();
         if state.is_new {
-            write_format(&self.dir)?;
+            write_format(&self.dir, state.format)?;
             state.is_new = false;
         }
         Ok(())
@@ -207,11 +180,7 @@ impl Store {
         Ok(features.lines().any(|line| line.split(' ').next() == Some(ENCRYPTION)))
     }
 
-    /// The features that a reader of this node's data must know.
-    pub(crate) fn features(&self) -> Vec<String> {
-        self.state.lock().features.keys().filter(|name| *name != ENCRYPTION).cloned().collect()
-    }
-
+    /// Adds a line to `FEATURES`.
     pub(crate) fn name(&self, feature: &str) -> storage::Result<()> {
         let mut state = self.state.lock();
         if state.features.contains_key(feature) {
@@ -226,14 +195,8 @@ impl Store {
     }
 }
 
-impl Requirements for Store {
-    fn require(&self, feature: &'static Feature) -> storage::Result<()> {
-        self.name(feature.name)
-    }
-}
-
-fn write_format(dir: &Path) -> storage::Result<()> {
-    let text = format!("{WORD} {}\n", Format::Two as u32);
+fn write_format(dir: &Path, format: Format) -> storage::Result<()> {
+    let text = format!("{WORD} {}\n", format.0);
     replace_file(&RealVfs, &dir.join("STORE"), text.as_bytes())
 }
 
@@ -250,13 +213,12 @@ fn read(file: &Path) -> Result<Option<String>, String> {
 fn format_of(dir: &Path, text: &str) -> Result<Format, String> {
     let number = text.trim().strip_prefix(WORD).and_then(|rest| rest.trim().parse::<u32>().ok());
     match number {
-        Some(1) => Ok(Format::One),
-        Some(2) => Ok(Format::Two),
-        Some(newer) if newer > Format::Two as u32 => Err(format!(
+        Some(newer) if newer > Format::CURRENT.0 => Err(format!(
             "{} was written by a newer version (format {newer}, this binary knows {})",
             dir.display(),
-            Format::Two as u32
+            Format::CURRENT.0
         )),
+        Some(number @ 1..) => Ok(Format(number)),
         _ => Err(format!("{} is not a PhantomDB store file", dir.join("STORE").display())),
     }
 }
@@ -266,8 +228,6 @@ mod tests {
     use super::*;
     use std::fs;
 
-    const LATER: Feature = Feature { name: "later", is_in: |_, _| false };
-
     #[test]
     fn a_newer_format_and_other_files_are_rejected() {
         let dir = tempfile::tempdir().unwrap();
@@ -275,9 +235,9 @@ mod tests {
         assert!(store.is_new());
         store.complete().unwrap();
         assert!(!Store::open(dir.path()).unwrap().is_new());
-        fs::write(dir.path().join("STORE"), "phantomdb-store 3\n").unwrap();
+        fs::write(dir.path().join("STORE"), "phantomdb-store 4\n").unwrap();
         let rejected = Store::open(dir.path()).unwrap_err();
-        assert!(rejected.ends_with("a newer version (format 3, this binary knows 2)"), "{rejected}");
+        assert!(rejected.ends_with("a newer version (format 4, this binary knows 3)"), "{rejected}");
         fs::write(dir.path().join("STORE"), "\0\0").unwrap();
         assert!(Store::open(dir.path()).is_err());
     }
@@ -298,22 +258,16 @@ mod tests {
     }
 
     #[test]
-    fn a_feature_is_named_once() {
+    fn the_format_only_rises() {
         let dir = tempfile::tempdir().unwrap();
         let file = |name| fs::read_to_string(dir.path().join(name)).unwrap();
-        let store = Store::open(dir.path()).unwrap();
-        store.complete().unwrap();
-        store.require(&FEATURES[0]).unwrap();
-        let first = format!("{} {VERSION}\n", FEATURES[0].name);
-        assert_eq!((file("STORE"), file("FEATURES")), ("phantomdb-store 2\n".into(), first.clone()));
-        // The version that first recorded the feature is preserved.
-        fs::write(dir.path().join("FEATURES"), first.replace(VERSION, "0.0.1")).unwrap();
-        let store = Store::open(dir.path()).unwrap();
-        store.require(&FEATURES[0]).unwrap();
-        assert_eq!(file("FEATURES"), first.replace(VERSION, "0.0.1"));
-        store.require(&LATER).unwrap();
-        let rejected = Store::open(dir.path()).unwrap_err();
-        let expected = format!("later, written by PhantomDB {VERSION}, which this PhantomDB {VERSION}");
-        assert!(rejected.contains(&expected), "{rejected}");
+        fs::write(dir.path().join("STORE"), "phantomdb-store 1\n").unwrap();
+        fs::write(dir.path().join("FEATURES"), "cluster 0.1.0\n").unwrap();
+        let raise = |format| Store::open(dir.path()).unwrap().raise(format).unwrap();
+        raise(Format::PREVIOUS);
+        assert_eq!(file("STORE"), "phantomdb-store 2\n");
+        assert_eq!(file("FEATURES"), format!("cluster 0.1.0\n{} {VERSION}\n", Format::PREVIOUS.name()));
+        [Format::CURRENT, Format::PREVIOUS, Format::OLDER].into_iter().for_each(raise);
+        assert_eq!(file("STORE"), "phantomdb-store 3\n");
     }
 }

@@ -16,13 +16,10 @@ async fn run(client: &Client, sql: &str) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_table_keeps_its_method_and_its_rows() {
     let dir = tempfile::tempdir().unwrap();
-    let features = || std::fs::read_to_string(dir.path().join("FEATURES")).unwrap_or_default();
     let server = start(options(dir.path())).await;
     let client = connect(&server).await;
     run(&client, "create table plain (id int primary key) using heap").await;
-    assert!(!features().contains("btree-tables"));
     run(&client, "create table jobs (id int references plain, note text unique) using btree").await;
-    assert!(features().contains("btree-tables"), "older builds are kept out");
     run(
         &client,
         "insert into plain values (0); insert into jobs values (0, 'gone'); truncate jobs;

@@ -8,8 +8,7 @@
 //! (`slots`). `shared::commit_mark` has the format of the rows.
 //!
 //! The role is the authenticated one, because the connection that resolves need not have repeated a `SET ROLE` or a
-//! `SET SESSION AUTHORIZATION`. After the latter, a mark has a second row for the session role, which is all that an older node
-//! writes and reads.
+//! `SET SESSION AUTHORIZATION`. After the latter, a mark has a second row for the session role, so a login of that role finds it too.
 
 mod expiry;
 mod local;
@@ -20,7 +19,6 @@ pub(crate) use expiry::start;
 pub(crate) use local::lock_fences;
 pub use slots::{assign_slots, samples_without_marks};
 
-use sql_catalog::catalog::feature::COMMIT_MARKS;
 use sql_catalog::txn_error;
 use sql_runtime::access::ExecContext;
 use sql_state::shared::commit_mark::{CommitMark, FENCES, GLOBAL_MARKS, SID};
@@ -53,9 +51,8 @@ async fn mark_row(mark: &MarkKey, cx: &mut ExecContext<'_>) -> Result<()> {
     if is_read_only && !txn.has_writes() {
         return Ok(());
     }
-    cx.node.options.requirements.require(&COMMIT_MARKS)?;
     if mark.is_local
-        && let Some(slot) = slots::choose(cx.node, txn)?
+        && let Some(slot) = slots::choose(&cx.node.db, txn)
     {
         return local::mark(txn, &slot, mark).await;
     }
@@ -94,7 +91,6 @@ async fn resolve_row(key: Key, cx: &mut ExecContext<'_>) -> Result<bool> {
         let message = "pg_commit_resolve() cannot run in a transaction that has written or locked rows";
         return Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, message));
     }
-    cx.node.options.requirements.require(&COMMIT_MARKS)?;
 
     // The caller does the waiting, so that `pg_blocking_pids` and the deadlock detector see it.
     let before = caller.savepoint();

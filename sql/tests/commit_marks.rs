@@ -1,16 +1,13 @@
-//! What the SQL suites cannot show of commit marks: their owners, their expiry and their feature gate.
+//! What the SQL suites cannot show of commit marks: their owners, their expiry and their place.
 
-use crate::support::{Client, options, sessions, start, store};
+use crate::support::{Client, sessions, start};
 use cluster::keys::{mark_slot, mark_slots};
-use sql::catalog::{Feature, Requirements};
 use sql::commit_mark::{assign_slots, remove_older};
-use sql::node::{SqlNode, SqlOptions};
-use sql::shared::SingleNode;
+use sql::node::SqlNode;
 use sql::types::now;
-use std::sync::Arc;
 use storage::engine::RangeId;
 use storage::vfs::SimVfs;
-use txn::{Direction, KvBlock, Limits, Span, SplitAt, TxnDb};
+use txn::{Direction, KvBlock, Span, SplitAt};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_marks_from_before_the_cutoff_are_removed() {
@@ -43,31 +40,6 @@ async fn another_login_sees_only_the_marks_of_its_role() {
     assert_eq!(app.rows("SELECT pg_commit_resolve('as app')").await, "t");
     app.rows("SELECT pg_commit_mark('by app')").await;
     assert_eq!(admin.rows("SELECT pg_commit_resolve('by app')").await, "t");
-}
-
-/// A cluster with a member that lacks a feature.
-#[derive(Debug)]
-struct OlderMember(&'static str);
-
-impl Requirements for OlderMember {
-    fn require(&self, feature: &'static Feature) -> storage::Result<()> {
-        match feature.name {
-            name if name == self.0 => Err(storage::Error::NewerThanNode { feature: feature.name, node: 2 }),
-            _ => Ok(()),
-        }
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn no_mark_is_written_before_all_nodes_know_them() {
-    let db = TxnDb::new(store(SimVfs::new(1)), Limits::default()).unwrap();
-    let options =
-        SqlOptions { requirements: Arc::new(OlderMember("commit-marks")), ..options(Arc::new(SingleNode)) };
-    let node = sql::start(db, options).await.unwrap();
-    let mut client = Client::new(&node, &sessions(), "postgres");
-    assert_eq!(client.error("SELECT pg_commit_mark('a')").await, "55000");
-    assert_eq!(client.error("SELECT pg_commit_resolve('a')").await, "55000");
-    assert_eq!(remove_older(&node.db, i64::MAX).await.unwrap(), 0);
 }
 
 /// Writes a row and a local mark, and leaves the transaction open.
@@ -142,16 +114,4 @@ async fn a_local_mark_that_has_resolved_to_false_never_commits() {
     assert_eq!(resolver.error(&resolve("c")).await, "55P03");
     client.rows("COMMIT PREPARED 'c'").await;
     assert_eq!(client.rows(&resolve("c")).await, "t");
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn marks_stay_global_until_all_nodes_know_local_ones() {
-    let db = TxnDb::new(store(SimVfs::new(1)), Limits::default()).unwrap();
-    let requirements = Arc::new(OlderMember("local-commit-marks"));
-    let node = sql::start(db, SqlOptions { requirements, ..options(Arc::new(SingleNode)) }).await.unwrap();
-    let mut client = Client::new(&node, &sessions(), "postgres");
-    split_table(&node, &mut client).await;
-    client.rows(&format!("{}; COMMIT", marked("a"))).await;
-    assert!(local_marks(&node).await.is_empty());
-    assert_eq!(client.rows(&resolve("a")).await, "t");
 }

@@ -23,7 +23,7 @@ async fn a_failed_commit_prepared_leaves_the_transaction_prepared() {
     };
     let (owner, database) = (Oid::BOOTSTRAP_ROLE, Oid(5));
     let info = PreparedInfo { gid: "kept".into(), number: 1, at: 0, owner, database };
-    node.prepared.prepare(&node.db, &*node.options.requirements, info, writer(0), None).await.unwrap();
+    node.prepared.prepare(&node.db, info, writer(0), None).await.unwrap();
     let commit = || {
         node.prepared.finish(
             &node.db,

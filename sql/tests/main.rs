@@ -5,6 +5,7 @@ mod commit_marks;
 mod copy;
 mod dropped_commits;
 mod follower;
+mod format;
 mod full_disk;
 mod latencies;
 mod layers;

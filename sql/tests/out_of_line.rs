@@ -1,18 +1,15 @@
 //! Large values, which are stored out of line. The model of a table is its twin whose columns have `STORAGE PLAIN`.
 
-use crate::support::{Client, comes, options, sessions, start, store};
+use crate::support::{Client, comes, sessions, start};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use sql::catalog::keys::out_of_line_prefix;
-use sql::catalog::{Feature, Requirements};
-use sql::node::{SqlNode, SqlOptions};
-use sql::shared::SingleNode;
+use sql::node::SqlNode;
 use sql::table::TableCodec;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use storage::key::prefix_span;
 use storage::vfs::SimVfs;
-use txn::{Direction, KvBlock, Limits, Span, TxnDb, TxnOptions};
+use txn::{Direction, KvBlock, Span, TxnOptions};
 
 fn codecs(node: &SqlNode) -> Vec<Arc<TableCodec>> {
     let mut all = vec![];
@@ -136,35 +133,6 @@ async fn only_statements_that_read_a_damaged_value_fail() {
     }
     client.rows("DELETE FROM t").await;
     assert!(value_keys(&node).await.is_empty());
-}
-
-#[derive(Debug, Default)]
-struct Upgrade {
-    is_complete: AtomicBool,
-}
-
-impl Requirements for Upgrade {
-    fn require(&self, feature: &'static Feature) -> storage::Result<()> {
-        match feature.name != "out-of-line-values" || self.is_complete.load(Ordering::Relaxed) {
-            true => Ok(()),
-            false => Err(storage::Error::NewerThanNode { feature: feature.name, node: 2 }),
-        }
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn values_stay_in_line_until_all_nodes_can_read_them() {
-    let (upgrade, db) =
-        (Arc::new(Upgrade::default()), TxnDb::new(store(SimVfs::new(1)), Limits::default()).unwrap());
-    let options = SqlOptions { requirements: upgrade.clone(), ..options(Arc::new(SingleNode)) };
-    let node = sql::start(db, options).await.unwrap();
-    let mut client = with_megabyte(&node).await;
-    for moved in [0, 1] {
-        client.rows("UPDATE t SET n = n + 1").await;
-        assert_eq!(value_keys(&node).await.len(), moved);
-        assert_eq!(client.rows("SELECT max(octet_length(v)) FROM t").await, "1000000");
-        upgrade.is_complete.store(true, Ordering::Relaxed);
-    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

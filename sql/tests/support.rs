@@ -44,7 +44,6 @@ pub(crate) fn options(cluster: Arc<dyn Cluster>) -> SqlOptions {
         columnar_builds: Arc::default(),
         limit_bytes: 2 << 30,
         release_memory: || (),
-        requirements: Arc::new(()),
         cluster,
         backups: None,
         tasks: None,

@@ -23,9 +23,6 @@ pub enum Error {
     /// A file was written by a newer version of the program.
     #[error("\"{}\" has format version {found}, this version of phantomdb reads up to {supported}", path.display())]
     NewerFormat { path: PathBuf, found: u32, supported: u32 },
-    /// Another node of the cluster could not read what was to be written.
-    #[error("{feature} cannot be used before node {node} runs a newer version of phantomdb")]
-    NewerThanNode { feature: &'static str, node: u64 },
     /// No node that stores the range has answered, or a majority of them is down.
     #[error("range {range} is unavailable")]
     Unavailable { range: u64 },

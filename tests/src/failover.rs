@@ -45,7 +45,7 @@ pub enum Fault {
     Follower,
     /// As `roll`, but waiting only for /ready, with a node behind a slow link and an idle transaction.
     Manual,
-    /// As `roll`, from an older binary to this one; the next round goes back.
+    /// As `roll`, from the previous release to this binary. Until the last round, two of the nodes go back and forth.
     Upgrade,
     /// The leader of one range moves to another node.
     Transfer,

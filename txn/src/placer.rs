@@ -98,7 +98,7 @@ struct Round<'r> {
 }
 
 impl TxnDb {
-    /// One round; for one caller. Every member must know the format features `span-sets`, `span-moves` and `partial-replicas`.
+    /// One round; for one caller.
     /// Returns whether something is under way, so that the next round should come soon.
     pub async fn place_ranges(self: &Arc<Self>, placements: &Placements) -> Result<bool> {
         let leader = self.backend.leader().ok_or(Error::NotLeader)?;

@@ -12,6 +12,11 @@ use crate::db::off_thread;
 use crate::{Error, Result, TxnDb};
 
 impl TxnDb {
+    /// The format that may be written now. It only rises.
+    pub fn format(&self) -> cluster::Format {
+        self.backend.node().map_or(cluster::Format::CURRENT, cluster::Node::format)
+    }
+
     /// Where keys lie.
     pub fn ranges(&self) -> &Ranges {
         self.backend.ranges()

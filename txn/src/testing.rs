@@ -132,7 +132,7 @@ impl TestNode {
 
     /// For odd seeds the spill areas lie in the ranges.
     pub(crate) fn choose_layout(db: &TxnDb, seed: u64) {
-        db.spill_into_ranges_if(move || std::future::ready(seed % 2 == 1).boxed());
+        db.spill_into_ranges_if(move || seed % 2 == 1);
     }
 
     /// From `key` on the keys belong to a new range, if they do not begin one already.

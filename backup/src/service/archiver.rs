@@ -289,14 +289,17 @@ impl EpochWriter {
         let (Some(mut feed), mut repository) = (self.feed.take(), self.repository.take()) else {
             return Ok(());
         };
-        let (epoch, place, features) = (self.epoch, run.schedule.place.clone(), service.features.clone());
+        let (epoch, place) = (self.epoch, run.schedule.place.clone());
         let (db, omitted) = (service.db.clone(), self.omitted.clone());
         let written;
         (written, self.feed, self.window, self.repository) = Work::run(move |work| {
             let mut write = || {
                 let open = match repository.take() {
                     Some(open) if open.is_there(work)? => open,
-                    _ => Repository::open(work, &place, features.clone())?,
+                    _ => {
+                        let db = db.clone();
+                        Repository::open(work, &place)?.for_source(move || db.format())
+                    }
                 };
                 let open = repository.insert(open);
                 writer.claim(work, open, OwnershipPolicy::IfFree)?;

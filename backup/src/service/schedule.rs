@@ -77,8 +77,8 @@ async fn due(service: &Service, run: &Run) -> Option<Due> {
 async fn is_lost(service: &Service, run: &Run) -> bool {
     let mut state = service.state.get();
     let Some(last) = state.last(&run.target).map(|last| last.id.clone()) else { return false };
-    let (place, features) = (run.schedule.place.clone(), service.features.clone());
-    let found = Work::run(move |work| usable(work, &Repository::open(work, &place, features)?, last)).await;
+    let place = run.schedule.place.clone();
+    let found = Work::run(move |work| usable(work, &Repository::open(work, &place)?, last)).await;
     let Err(error @ (Error::Missing { .. } | Error::Damaged { .. })) = found else { return false };
     tracing::error!(schedule = run.schedule.name, %error, "the last backup is lost");
     run.now.lock().backup_error = Some(error.to_string());

@@ -20,7 +20,7 @@ use super::shares::MAX_FIELDS;
 use crate::error::wrong;
 use crate::manifest::Part;
 use crate::take::{BackupSource, Progress, Share, write_share};
-use crate::{BackupId, Features, Manifest, Repository, RepositoryConfig, Result, Work, contents};
+use crate::{BackupId, Manifest, Repository, RepositoryConfig, Result, Work, contents};
 
 /// Serves `Service::Backup` on a follower's channel to the meta leader.
 pub struct ShareWriter(Arc<Writer>, Handle);
@@ -28,7 +28,6 @@ pub struct ShareWriter(Arc<Writer>, Handle);
 struct Writer {
     node: Arc<Node>,
     replica: Arc<Replica>,
-    features: Arc<dyn Features>,
     /// For the next share of that backup: a key takes long to derive.
     last: Mutex<Option<Arc<Opened>>>,
 }
@@ -41,8 +40,8 @@ struct Opened {
 
 impl ShareWriter {
     /// It works on the caller's runtime.
-    pub fn new(node: Arc<Node>, replica: Arc<Replica>, features: Arc<dyn Features>) -> ShareWriter {
-        ShareWriter(Arc::new(Writer { node, replica, features, last: Mutex::default() }), Handle::current())
+    pub fn new(node: Arc<Node>, replica: Arc<Replica>) -> ShareWriter {
+        ShareWriter(Arc::new(Writer { node, replica, last: Mutex::default() }), Handle::current())
     }
 }
 
@@ -109,7 +108,8 @@ impl Writer {
             location: request.location.clone(),
             passphrase_file: request.passphrase_file.clone(),
         };
-        let repository = Repository::open(work, &place, self.features.clone())?;
+        let node = self.node.clone();
+        let repository = Repository::open(work, &place)?.for_source(move || node.format());
         let Some(id) = BackupId::parse(&request.backup).filter(|_| repository.id.0 == request.repository)
         else {
             return wrong("this node finds other backups at the location");

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use backup::{
-    DroppedSpans, Features, Manifest, OwnershipPolicy, Repository, RepositoryConfig, Restore,
-    RestoreSnapshot, RestoreTarget, Schedule, Service, TakeRequest, Work,
+    DroppedSpans, Manifest, OwnershipPolicy, Repository, RepositoryConfig, Restore, RestoreSnapshot,
+    RestoreTarget, Schedule, Service, TakeRequest, Work,
 };
 use bytes::Bytes;
 use cluster::{Node, NodeOptions, SystemEnv};
@@ -46,18 +46,6 @@ fn dropped_spans() -> DroppedSpans {
     DroppedSpans { records: table(DROPPED_SPANS), read }
 }
 
-struct NoFeatures;
-
-impl Features for NoFeatures {
-    fn in_use(&self) -> Vec<String> {
-        vec![]
-    }
-
-    fn is_known(&self, _: &str) -> bool {
-        false
-    }
-}
-
 pub(crate) fn key(table: u64, number: u32) -> Vec<u8> {
     [table_prefix(table, 0), number.to_be_bytes().to_vec()].concat()
 }
@@ -73,7 +61,7 @@ async fn start((vfs, engine): &(SimVfs, MemEngine)) -> (Arc<Node>, Arc<TxnDb>, A
     // Commits of some thousand rows are large ones.
     let limits = Limits { gc_ttl: Duration::ZERO, gc_bytes: 1, buffer_bytes: 256 << 10, ..Limits::default() };
     let db = TxnDb::new(node.leader().unwrap(), limits).unwrap();
-    let service = Service::open(db.clone(), Arc::new(NoFeatures)).await.unwrap();
+    let service = Service::open(db.clone()).await.unwrap();
     service.start();
     (node, db, service)
 }
@@ -180,7 +168,7 @@ impl World {
         then: impl FnOnce(&Work, Repository) -> backup::Result<T> + Send + 'static,
     ) -> backup::Result<T> {
         let place = self.place.clone();
-        Work::run(move |work| then(work, Repository::open(work, &place, Arc::new(NoFeatures))?)).await
+        Work::run(move |work| then(work, Repository::open(work, &place)?)).await
     }
 
     /// What `verify` finds.

@@ -8,8 +8,6 @@ use transfer::{Cause, Result};
 /// The text shows this many findings of a check. JSON has all.
 const SHOWN_FINDINGS: usize = 10;
 const INSUFFICIENT_PRIVILEGE: &str = "42501";
-/// An older server lacks some of the views.
-const UNDEFINED_TABLE: &str = "42P01";
 const OK: &str = "ok";
 const WARNING: &str = "warning";
 const PROBLEM: &str = "problem";
@@ -149,7 +147,7 @@ impl Command for Doctor {
                 Ok(rows) => {
                     (status, rows.texts().map(|[finding]| finding.to_owned()).collect(), Some(advice))
                 }
-                Err(error) if error.code == INSUFFICIENT_PRIVILEGE || error.code == UNDEFINED_TABLE => {
+                Err(error) if error.code == INSUFFICIENT_PRIVILEGE => {
                     (WARNING, vec![error.message.clone()], None)
                 }
                 Err(error) if error.cause == Cause::Server => (UNKNOWN, vec![error.message.clone()], None),

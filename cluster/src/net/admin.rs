@@ -9,9 +9,8 @@ use super::link::{self, Caller, HANDSHAKE_TIMEOUT, Link, Preamble, Purpose, with
 use super::request::{self, MAX_RANGE_NOTES, Reply, Request, Status};
 use super::{Net, NetError, Rejection, wire};
 use crate::keys::META;
-use crate::limits::{MAX_MEMBERS, MAX_MEMBERS_OF_OLD_FORMAT};
-use crate::members::{Member, MemberState, Profile, Start, put_features};
-use crate::placement::PARTIAL_REPLICAS;
+use crate::limits::MAX_MEMBERS;
+use crate::members::{Member, MemberState, Profile, Start};
 use crate::{Leader, Leaseholder, Node, NodeId};
 
 /// Clocks that differ by more are wrong. They decide nothing, but timestamps follow the leader's, and never go back.
@@ -86,17 +85,16 @@ impl Net {
             )));
         }
         self.call_back(&profile.address).await?;
+        // A first node that has run alone has data of the current format.
+        self.raise_format(leader).await.map_err(later)?;
         let _only_one = self.changing.lock().await;
-        self.check_knows(leader.members(), &profile)?;
+        self.check_profile(leader.members(), &profile)?;
         let members = leader.members().all();
         let id = NodeId(members.keys().last().map_or(0, |last| last.0) + 1);
         // Whoever had this address has lost its directory, or the reply to its joining.
         let mut changed = leader.members().present();
-        let is_new = |known: &Profile| known.knows.iter().any(|name| name == PARTIAL_REPLICAS);
-        let all_are_new = is_new(&profile) && changed.iter().all(|member| is_new(&member.profile));
-        let max = if all_are_new { MAX_MEMBERS } else { MAX_MEMBERS_OF_OLD_FORMAT };
-        if changed.len() >= max {
-            return Err(Rejection::Never(format!("a cluster of this version has at most {max} nodes")));
+        if changed.len() >= MAX_MEMBERS {
+            return Err(Rejection::Never(format!("a cluster has at most {MAX_MEMBERS} nodes")));
         }
         changed.retain(|member| member.profile.address == profile.address && member.id != leader.id());
         changed.iter_mut().for_each(|member| member.state = MemberState::Decommissioning);
@@ -139,7 +137,7 @@ impl Net {
             return Err(Rejection::Unreachable { address: profile.address, why: error.to_string() });
         }
         let _only_one = self.changing.lock().await;
-        self.check_knows(leader.members(), &profile)?;
+        self.check_profile(leader.members(), &profile)?;
         self.check_member(node, start)?;
         let known = leader.members().get(node).ok_or(Rejection::Removed { node })?;
         let is_back = known.state == MemberState::Draining && known.start != start;
@@ -170,12 +168,6 @@ impl Net {
             (MemberState::Removed, _) => never("has been removed, which is for ever"),
             (_, MemberState::Removed) => never("leaves by being decommissioned"),
             (MemberState::Decommissioning, MemberState::Draining) => never("is being decommissioned"),
-            // Format features do not wait for a node that leaves.
-            (MemberState::Decommissioning, MemberState::Active)
-                if self.check_knows(leader.members(), &member.profile).is_err() =>
-            {
-                never("is of a version that cannot read the cluster's data")
-            }
             (_, MemberState::Draining) if !others.iter().any(could_lead) => {
                 never("is the last voter that is active")
             }
@@ -237,7 +229,6 @@ impl Net {
     async fn store(&self, leader: &Leader, members: &[Member]) -> Result<Reply, Rejection> {
         let mut batch = WriteBatch::new();
         members.iter().for_each(|member| member.put(&mut batch));
-        put_features(&mut batch, &self.features(leader.members()));
         leader.propose(META, batch).await.map(|_| Reply::Done).map_err(later)
     }
 }

@@ -185,15 +185,6 @@ impl Identity {
         self.start.count > 1
     }
 
-    /// Whether `NODE` needs the format feature [`CREDENTIAL_ROTATION`](crate::rotation::CREDENTIAL_ROTATION).
-    pub fn has_rotated(&self) -> bool {
-        self.record
-            .lock()
-            .credentials
-            .as_ref()
-            .is_some_and(|own| own.serial.is_some() || own.successor.is_some())
-    }
-
     pub(super) fn register_connection(&self) -> Option<Arc<Connection>> {
         self.secrets.as_ref().map(|secrets| secrets.connections.register(secrets.tls.credentials().serial))
     }

@@ -3,8 +3,7 @@
 //! 1. Both ends send a preamble: `PHANTOM` · protocol u8 · secure u8 · cluster id u64 BE, zero for who is in none. It
 //!    proves nothing, and only serves to explain in plain words why two do not fit.
 //! 2. In a secure cluster, TLS (`tls`).
-//! 3. The dialing end sends a `Hello`; the other replies with a `Welcome`. The hello is JSON, which every version reads, and
-//!    announces protobuf. A node that knows protobuf too answers in it, and so both ends learn the connection's `Encoding`.
+//! 3. The dialing end sends a `Hello`; the other replies with a `Welcome`. The hello is JSON, which every release reads.
 
 use std::io;
 use std::net::SocketAddr;
@@ -19,10 +18,10 @@ use tokio::net::TcpStream;
 
 use super::rotation::Connection;
 use super::tls::{self, Prover};
-use super::{ClusterId, Encoding, Identity, MaybeTlsStream, NetError, Security, legacy, resolver, wire};
-use crate::NodeId;
-use crate::members::Start;
+use super::{ClusterId, Identity, MaybeTlsStream, NetError, Security, format, resolver, wire};
+use crate::members::{Profile, Start};
 use crate::os::TcpOption;
+use crate::{Format, NodeId};
 
 const MAGIC: &[u8; 7] = b"PHANTOM";
 /// Rises when nodes of two versions can no longer understand each other.
@@ -61,16 +60,11 @@ pub(super) struct Hello {
     pub(super) version: String,
     pub(super) purpose: Purpose,
     pub(super) caller: Caller,
-    /// Release 0.1.0 neither writes nor reads it.
+    /// The highest format that a node reads. Guests and the releases before format 3 leave it out.
+    pub(super) format: Option<Format>,
+    /// This release always sets it. The previous one answers in JSON without it, and a caller without it is refused in JSON.
     #[serde(default)]
-    protobuf: bool,
-}
-
-impl Hello {
-    /// The encoding of the answer, and of all that follows.
-    pub(super) fn encoding(&self) -> Encoding {
-        if self.protobuf { Encoding::Protobuf } else { Encoding::Legacy }
-    }
+    pub(super) protobuf: bool,
 }
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -83,7 +77,7 @@ pub(super) enum Caller {
 pub(super) type Welcome = Result<Vec<u8>, Rejection>;
 
 /// What the other end says, or what this one makes of it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, thiserror::Error)]
 pub enum Rejection {
     #[error("it is not the rpc port of a PhantomDB node")]
     NoNode,
@@ -120,7 +114,7 @@ pub enum Rejection {
 /// Who dials.
 #[derive(Clone, Copy)]
 pub(super) enum Dialer<'d> {
-    Node { identity: &'d Identity, address: &'d str, to: Option<NodeId> },
+    Node { identity: &'d Identity, profile: &'d Profile, to: Option<NodeId> },
     Guest(&'d Security),
 }
 
@@ -159,7 +153,6 @@ impl Preamble {
 /// See the module documentation.
 pub struct Link {
     pub(super) stream: MaybeTlsStream,
-    pub(super) encoding: Encoding,
     /// `None` at a guest's end, and in an insecure cluster.
     pub(super) connection: Option<Arc<Connection>>,
 }
@@ -238,31 +231,37 @@ impl Link {
             (Dialer::Node { to: Some(to), .. }, MaybeTlsStream::Tls(stream)) if !tls::is_node(stream, to) => {
                 return Err(Rejection::WrongNode.into());
             }
-            (Dialer::Node { identity, address, to }, _) => {
-                Caller::Node { id: identity.id(), address: address.to_owned(), start: identity.start, to }
-            }
+            (Dialer::Node { identity, profile, to }, _) => Caller::Node {
+                id: identity.id(),
+                address: profile.address.clone(),
+                start: identity.start,
+                to,
+            },
             (Dialer::Guest(Security::Token(token)), MaybeTlsStream::Tls(stream)) => Caller::Guest {
                 proof: tls::prove(stream, token.as_ref().ok_or(Rejection::Token)?, Prover::Guest)?,
             },
             (Dialer::Guest(_), _) => Caller::Guest { proof: vec![] },
         };
-        let hello = Hello { version: crate::version::full().to_owned(), purpose, caller, protobuf: true };
-        wire::write_message(&mut stream, &serde_json::to_vec(&hello).map_err(io::Error::from)?).await?;
+        let (version, format) = match dialer {
+            Dialer::Node { profile, .. } => (profile.version.clone(), Some(profile.format())),
+            Dialer::Guest(_) => (crate::version::full().to_owned(), None),
+        };
+        let hello = Hello { version, purpose, caller, format, protobuf: true };
+        wire::write_json(&mut stream, &hello).await?;
         let welcome = wire::read_message(&mut stream, wire::MAX_SMALL_LENGTH).await?;
-        let encoding = if legacy::is_welcome(&welcome) { Encoding::Legacy } else { Encoding::Protobuf };
-        let proof = encoding.parse::<Welcome>(welcome)??;
+        // Only release 0.1.0 answers in JSON.
+        if welcome.starts_with(b"{") {
+            return Err(format::cannot_roll("0.1.0").into());
+        }
+        let proof = wire::parse::<Welcome>(welcome)??;
         match (dialer, &stream) {
             (Dialer::Guest(Security::Token(Some(token))), MaybeTlsStream::Tls(stream))
                 if !tls::is_proof(stream, token, Prover::Host, &proof) =>
             {
                 Err(Rejection::Token.into())
             }
-            _ => Ok(Link { stream, encoding, connection: None }),
+            _ => Ok(Link { stream, connection: None }),
         }
-    }
-
-    pub fn encoding(&self) -> Encoding {
-        self.encoding
     }
 
     /// From now on the runtime that this is called on watches the socket.

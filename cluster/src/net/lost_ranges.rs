@@ -7,8 +7,9 @@ use std::time::Duration;
 use futures::future::try_join_all;
 use storage::Ts;
 
+use super::LostRange;
 use super::admin::later;
-use super::request::{LostRange, Reply};
+use super::request::Reply;
 use super::{Net, Rejection};
 use crate::descriptor::Role;
 use crate::driver::Change;
@@ -42,7 +43,7 @@ impl Net {
         for (range, survivor) in ranges.iter().zip(survivors) {
             let contents = self.host.get().and_then(|host| host.contents(&range.spans));
             let contents = contents.ok_or_else(|| later("the leader has not loaded the catalog yet"))?;
-            lost.push(LostRange { range: range.range.0, survivor, contents });
+            lost.push(LostRange { range: range.range.0, survivor: survivor.map(|node| node.0), contents });
         }
         if accepts_loss {
             for node in lost_nodes {
@@ -51,8 +52,10 @@ impl Net {
             if !lost.is_empty() {
                 leader.record_data_loss().await.map_err(later)?;
             }
-            try_join_all(ranges.iter().zip(&lost).map(|(range, lost)| reset(leader, range, lost.survivor)))
-                .await?;
+            try_join_all(
+                ranges.iter().zip(&lost).map(|(range, lost)| reset(leader, range, lost.survivor.map(NodeId))),
+            )
+            .await?;
             // The layer above may remember lost rows, and waits for lost commits. The next lease begins from what is there.
             if further == 0 && leader.last_data_loss().map_err(later)? == Some(Ts::MAX) {
                 leader.hand_over();

@@ -14,7 +14,7 @@ use tokio::sync::mpsc;
 
 use super::keepalive::{PROBE_EVERY, PendingAck};
 use super::link::{Link, Purpose};
-use super::{Encoding, Net, NetError, transfer, wire};
+use super::{Net, NetError, transfer, wire};
 use crate::NodeId;
 use crate::limits::{APPEND_MESSAGE_BYTES, LINK_TIMEOUT, MAX_FRAME_QUEUE_BYTES};
 use crate::proto::placement::{Request, Response};
@@ -53,15 +53,15 @@ impl Outgoing {
     }
 
     /// Appends its messages.
-    fn put(self, encoding: Encoding, out: &mut Vec<u8>) {
+    fn put(self, out: &mut Vec<u8>) {
         // A buffer that grew while it was filled would copy the entries again.
         out.reserve(self.bytes());
         match self {
-            Outgoing::Heartbeat(heartbeat) => encoding.put(out, heartbeat),
+            Outgoing::Heartbeat(heartbeat) => wire::put(out, heartbeat),
             Outgoing::Frames(mut frames) => {
                 while !frames.is_empty() {
                     let rest = frames.split_off(frames_of_first_message(&frames));
-                    encoding.put(out, std::mem::replace(&mut frames, rest));
+                    wire::put(out, std::mem::replace(&mut frames, rest));
                 }
             }
         }
@@ -188,31 +188,29 @@ impl Writer {
     async fn carry(&mut self, link: Link, first: Outgoing) -> io::Result<()> {
         // So that the operating system, too, lets go of what it holds for the connection.
         link.give_up_after(LINK_TIMEOUT)?;
-        let encoding = link.encoding();
         let ((back, forth), pending_ack) = (tokio::io::split(link), PendingAck::default());
         tokio::select! {
             biased;
             lost = pending_ack.watch(back) => lost,
-            failed = self.write_all(forth, encoding, &pending_ack, first) => failed,
+            failed = self.write_all(forth, &pending_ack, first) => failed,
         }
     }
 
     async fn write_all(
         &mut self,
         mut link: WriteHalf<Link>,
-        encoding: Encoding,
         pending_ack: &PendingAck,
         first: Outgoing,
     ) -> io::Result<()> {
         let mut out = vec![];
-        first.put(encoding, &mut out);
+        first.put(&mut out);
         let mut probes = tokio::time::interval(PROBE_EVERY);
         probes.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
             while out.len() < WRITE_BYTES
                 && let Some(more) = self.waiting()
             {
-                more.put(encoding, &mut out);
+                more.put(&mut out);
             }
             pending_ack.write(&mut link, &out).await?;
             self.net.sent_bytes.fetch_add(out.len() as u64, Relaxed);
@@ -220,7 +218,7 @@ impl Writer {
             out.shrink_to(2 * WRITE_BYTES);
             tokio::select! {
                 biased;
-                Some(next) = self.next() => next.put(encoding, &mut out),
+                Some(next) = self.next() => next.put(&mut out),
                 _ = probes.tick() => out.extend(wire::empty_message()),
             }
         }

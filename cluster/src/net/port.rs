@@ -65,8 +65,12 @@ impl Net {
         let hello = wire::read_message(&mut stream, wire::MAX_SMALL_LENGTH).await?;
         let hello: Hello = serde_json::from_slice(&hello).map_err(std::io::Error::from)?;
         let welcome = self.welcome(&stream, &hello);
-        let mut link = Link { stream, encoding: hello.encoding(), connection };
-        wire::write(&mut link, welcome.clone()).await?;
+        let welcome = welcome.and_then(|proof| self.check_caller(&hello).map(|()| proof));
+        let mut link = Link { stream, connection };
+        match hello.protobuf {
+            true => wire::write(&mut link, welcome.clone()).await?,
+            false => wire::write_json(&mut link, &welcome).await?,
+        }
         welcome?;
         if let Caller::Node { id, address, .. } = &hello.caller {
             tracing::debug!(node = id.0, version = ?hello.version, "accepted a connection from a node");
@@ -111,7 +115,7 @@ impl Net {
 
     async fn dispatch(self: Arc<Net>, link: Link, hello: Hello) {
         let Some(host) = self.host.get() else { return };
-        let ended = match (hello.purpose, hello.caller) {
+        let ended = match (hello.purpose, hello.caller.clone()) {
             (Purpose::Request, caller) => self.handle_request(link, &caller).await,
             (_, Caller::Guest { .. }) => return,
             (Purpose::Client, _) => return host.client(link),
@@ -123,7 +127,7 @@ impl Net {
             (Purpose::Snapshot, _) => transfer::receive(&self, link).await,
             (Purpose::Frames, Caller::Node { id, start, .. }) => self.read_frames(link, id, start).await,
             (Purpose::Heartbeats, Caller::Node { id, start, .. }) => {
-                return drop(self.heartbeat.spawn(self.clone().read_heartbeats(link, id, start)));
+                return drop(self.heartbeat.spawn(self.clone().read_heartbeats(link, id, start, hello)));
             }
         };
         if let Err(error) = ended {
@@ -147,10 +151,12 @@ impl Net {
         mut link: Link,
         from: NodeId,
         start: Start,
+        hello: Hello,
     ) -> Result<(), NetError> {
         link.move_here()?;
         read_all(link, |heartbeat| {
             self.check_member(from, start)?;
+            self.check_caller(&hello)?;
             self.node()?.liveness().receive(from, heartbeat);
             Ok(())
         })
@@ -163,14 +169,13 @@ async fn read_all<P: Payload>(
     link: Link,
     mut take: impl FnMut(P) -> Result<(), NetError>,
 ) -> Result<(), NetError> {
-    let encoding = link.encoding();
     let (link, keepalive_acks) = keepalive::receive(link);
     let mut link = BufReader::with_capacity(READ_BYTES, link);
     let messages = async {
         loop {
             let message = wire::read_message(&mut link, P::MAX_LENGTH).await?;
             if !message.is_empty() {
-                take(encoding.parse(message)?)?;
+                take(wire::parse(message)?)?;
             }
         }
     };

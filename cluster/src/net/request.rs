@@ -13,12 +13,13 @@ use super::tls::{ChannelBinding, Credentials};
 use super::{ClusterId, Net, NetError, Rejection, Security, wire};
 use crate::health::FailureTolerance;
 use crate::members::{MemberState, Profile, Start};
+use crate::proto::admin::{LostRange, RangeNote};
 use crate::{NodeId, NodeStatus};
 
 /// Above what a leader may take for a reply, and a node for passing it on.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(10);
 
-#[derive(Clone, Serialize, Deserialize)]
+#[derive(Clone)]
 pub(super) enum Request {
     Join {
         profile: Profile,
@@ -34,7 +35,6 @@ pub(super) enum Request {
         node: NodeId,
         state: MemberState,
         /// Fewer than three nodes may be left.
-        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         may_shrink: bool,
     },
     Status,
@@ -47,7 +47,6 @@ pub(super) enum Request {
     OfMember(MemberRequest),
 }
 
-#[derive(Serialize, Deserialize)]
 pub(super) enum Reply {
     Joined { cluster: ClusterId, node: NodeId, credentials: Option<Credentials> },
     Done,
@@ -68,16 +67,6 @@ impl Reply {
     }
 }
 
-/// A placed range without a majority.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct LostRange {
-    pub range: u64,
-    /// The node with the best of its remaining replicas. `None`: all its rows are lost.
-    pub survivor: Option<NodeId>,
-    /// The tables and indexes that have keys in it.
-    pub contents: Vec<String>,
-}
-
 /// A cluster as its leader sees it; without one, as far as the contacted node knows it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Status {
@@ -89,24 +78,16 @@ pub struct Status {
     /// The first [`MAX_RANGE_NOTES`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub range_notes: Vec<RangeNote>,
-    /// `None`: there is no leader, or it is of an older version.
+    /// `None`: there is no leader.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure_tolerance: Option<FailureTolerance>,
-    /// `None` in those cases too, and in an insecure cluster.
+    /// `None` in that case too, and in an insecure cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub credentials: Option<CredentialStatus>,
 }
 
 /// They fit a small message.
 pub const MAX_RANGE_NOTES: usize = 4096;
-
-/// A placed range that is not as it should be: `state` and `reason` as in `pg_ranges`.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct RangeNote {
-    pub range: u64,
-    pub state: String,
-    pub reason: String,
-}
 
 pub(super) async fn send_request(mut link: Link, request: &Request) -> Result<Reply, NetError> {
     wire::write(&mut link, request.clone()).await?;
@@ -162,7 +143,7 @@ impl Operator {
             .into_lost_ranges()
     }
 
-    /// Returns when the rotation is on record. Only for a cluster whose status has `credentials`: an older node hangs up.
+    /// Returns when the rotation is on record.
     pub async fn rotate(&self, request: RotationRequest) -> Result<(), NetError> {
         self.send_request(&Request::Rotate(request)).await.map(drop)
     }

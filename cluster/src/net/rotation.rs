@@ -11,6 +11,6 @@ mod successor;
 
 pub(super) use connections::{Connection, Connections};
 pub(super) use leader::run;
-pub use leader::{BlockingNode, CredentialStatus, RotationRequest};
+pub use leader::{CredentialStatus, RotationRequest};
 pub(super) use member::MemberRequest;
 pub(super) use successor::Successor;

@@ -1,5 +1,5 @@
-//! Timers: a node sends heartbeats, announces its start, looks for the others when it hears no leader, and as the leader ends
-//! what operators have begun.
+//! Timers: a node sends heartbeats, announces its start, looks for the others when it hears no leader, follows the cluster's format,
+//! and as the leader ends what operators have begun.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use super::request::Request;
 use super::{Net, NetError, Rejection};
 use crate::health::ToleranceLog;
 use crate::limits::TICK;
-use crate::{Leaseholder, Node};
+use crate::{Format, Leaseholder, Node};
 
 const ROUND: Duration = Duration::from_millis(100);
 /// Rounds between two searches for the others, and between two looks at their clocks.
@@ -32,7 +32,7 @@ pub(super) async fn tick(net: Arc<Net>) {
 
 pub(super) async fn run(net: Arc<Net>) {
     let (mut is_announced, mut unreachable_since) = (false, None);
-    let mut tolerance_log = ToleranceLog::default();
+    let (mut tolerance_log, mut stored_format) = (ToleranceLog::default(), Format::OLDER);
     tokio::spawn(check_hints(net.clone()));
     for round in (0..CLOCKS_EVERY).cycle() {
         let Ok(node) = net.node() else { return };
@@ -53,6 +53,9 @@ pub(super) async fn run(net: Arc<Net>) {
             && let Err(error) = net.remove_decommissioned(&leader).await
         {
             tracing::debug!(%error, "a decommissioned node is not removed yet");
+        }
+        if let Err(error) = net.follow_format(&mut stored_format).await {
+            tracing::debug!(%error, "the format is not recorded yet");
         }
         if round % TOLERANCE_EVERY == 0 {
             match node.health() {

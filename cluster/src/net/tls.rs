@@ -3,7 +3,7 @@
 //! The first node creates a certificate authority, which signs a certificate for each node: its only name is
 //! `node-<id>.phantomdb`. Every member has the authority's key, since any may become leader and admit others. So a node
 //! also signs its own certificate: at each start, and whenever the last one is a third through its life (`MemberTls`). A removed
-//! node is rejected by its id. The certificate in the stored credentials never expires; only older builds show it.
+//! node is rejected by its id. The certificate in the stored credentials never expires.
 //! During a `rotation` there are two authorities.
 //!
 //! Guests, which are joining nodes and operators, have no certificate and can check none. They and their host each prove

@@ -1,8 +1,7 @@
 //! The wire format between nodes, after the preamble (`link`).
 //!
 //! Everything travels in messages: `length u32 LE · crc32c u32 LE · payload`. A payload is a protobuf message of
-//! `cluster/proto`, which `replication`, `liveness`, `admin` and `rotation` convert to this crate's types. Towards a node that does not
-//! announce protobuf it has the `legacy` encoding.
+//! `cluster/proto`, which `replication`, `liveness`, `admin` and `rotation` convert to this crate's types.
 //!
 //! The hello is JSON, and the chunks of a snapshot are write batches. Among frames and heartbeats there are empty messages, and
 //! against their direction single bytes travel (`keepalive`).
@@ -19,7 +18,6 @@ use std::io;
 use prost::Message as _;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 
-use super::legacy::LegacyPayload;
 use super::link::Link;
 
 pub(super) const HEADER: usize = 8;
@@ -28,16 +26,8 @@ pub(super) const MAX_LENGTH: usize = 256 << 20;
 /// Of hellos, requests and heartbeats.
 pub(super) const MAX_SMALL_LENGTH: usize = 1 << 20;
 
-/// How the messages of a connection are encoded. Its handshake decides that.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Encoding {
-    Protobuf,
-    /// The other end does not announce protobuf.
-    Legacy,
-}
-
 /// A type that travels as a protobuf message.
-pub(super) trait Payload: LegacyPayload {
+pub(super) trait Payload: Sized {
     type Proto: prost::Message + Default;
     /// For the error about a malformed one.
     const NAME: &'static str;
@@ -50,35 +40,26 @@ pub(super) trait Payload: LegacyPayload {
     fn from_proto(proto: Self::Proto) -> Option<Self>;
 }
 
-impl Encoding {
-    /// Appends a message.
-    pub(super) fn put(self, out: &mut Vec<u8>, payload: impl Payload) {
-        put_message(out, |out| match self {
-            Encoding::Protobuf => payload.into_proto().encode(out).expect("a vector grows"),
-            Encoding::Legacy => payload.put_legacy(out),
-        });
-    }
+/// Appends a message.
+pub(super) fn put(out: &mut Vec<u8>, payload: impl Payload) {
+    put_message(out, |out| payload.into_proto().encode(out).expect("a vector grows"));
+}
 
-    /// The data of entries stays where it is.
-    pub(super) fn parse<P: Payload>(self, payload: Vec<u8>) -> io::Result<P> {
-        let parsed = match self {
-            Encoding::Protobuf => crate::proto::decode(payload.into(), P::MAX_FIELDS).and_then(P::from_proto),
-            Encoding::Legacy => P::from_legacy(payload.into()),
-        };
-        parsed.ok_or_else(|| malformed(&format!("{} is malformed", P::NAME)))
-    }
+/// The data of Raft entries is not copied.
+pub(super) fn parse<P: Payload>(payload: Vec<u8>) -> io::Result<P> {
+    let parsed = crate::proto::decode(payload.into(), P::MAX_FIELDS).and_then(P::from_proto);
+    parsed.ok_or_else(|| malformed(&format!("{} is malformed", P::NAME)))
 }
 
 pub(super) async fn write(link: &mut Link, payload: impl Payload) -> io::Result<()> {
     let mut out = vec![];
-    link.encoding().put(&mut out, payload);
+    put(&mut out, payload);
     link.write_all(&out).await?;
     link.flush().await
 }
 
 pub(super) async fn read<P: Payload>(link: &mut Link) -> io::Result<P> {
-    let payload = read_message(link, P::MAX_LENGTH).await?;
-    link.encoding().parse(payload)
+    parse(read_message(link, P::MAX_LENGTH).await?)
 }
 
 /// Appends a message with the payload that `fill` appends.
@@ -102,6 +83,13 @@ pub(super) async fn write_message(to: &mut (impl AsyncWrite + Unpin), payload: &
     put_message(&mut out, |out| out.extend_from_slice(payload));
     to.write_all(&out).await?;
     to.flush().await
+}
+
+pub(super) async fn write_json(
+    to: &mut (impl AsyncWrite + Unpin),
+    value: &impl serde::Serialize,
+) -> io::Result<()> {
+    write_message(to, &serde_json::to_vec(value)?).await
 }
 
 /// Reads no byte beyond the message.

@@ -214,7 +214,7 @@ impl Leader {
         Ok(child)
     }
 
-    /// Gives the keys of `source` that lie in `spans` to `target`. Needs the format feature `span-moves`. `RangeChanged` when
+    /// Gives the keys of `source` that lie in `spans` to `target`. `RangeChanged` when
     /// either range has changed since it was read, or the source would be left without keys.
     pub fn move_spans(&self, source: Route, target: Route, spans: SpanSet) -> Proposal {
         self.submit(|waiter| Event::MoveSpans { term: self.lease.term(), source, target, spans, waiter })

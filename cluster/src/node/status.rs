@@ -32,7 +32,7 @@ pub struct NodeStatus {
     pub version: String,
     /// How far its wall clock is ahead of the leader's.
     pub clock_offset_ms: Option<i64>,
-    /// See [`Health::can_stop`]. `None`: there is no leader, or it is of an older version.
+    /// See [`Health::can_stop`]. `None`: there is no leader.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub can_stop: Option<bool>,
     /// Why it cannot stop.

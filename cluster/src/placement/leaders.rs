@@ -60,8 +60,6 @@ pub struct Picture {
     /// The commits per second of all nodes.
     pub commit_rate: f64,
     pub meta_leader: NodeId,
-    /// A member whose version knows no gateways.
-    pub older_member: Option<NodeId>,
     /// The meta leader, and the followers that respond and are not leaving.
     pub nodes: BTreeMap<NodeId, NodeLoad>,
     /// Of every range that holds rows.
@@ -214,14 +212,10 @@ impl Planner {
     pub fn plan(&mut self, picture: &Picture, commits: impl FnOnce() -> Vec<Commit>) -> Plan {
         self.expire(picture);
         let mut split_into = None;
-        match (picture.settings.mode, picture.older_member) {
-            (SpreadMode::Off, _) => self.gather_all("phantom.spread is off"),
-            (SpreadMode::Always, Some(node)) => {
-                self.refuse("version", format!("node {} has an older version", node.0))
-            }
-            (SpreadMode::Auto, Some(_)) => {}
-            (SpreadMode::Always, None) => self.spread_always(picture),
-            (SpreadMode::Auto, None) => split_into = self.follow_load(picture, commits),
+        match picture.settings.mode {
+            SpreadMode::Off => self.gather_all("phantom.spread is off"),
+            SpreadMode::Always => self.spread_always(picture),
+            SpreadMode::Auto => split_into = self.follow_load(picture, commits),
         }
         if picture.settings.mode != SpreadMode::Off {
             let mut layout = self.layout(picture, Duration::ZERO);

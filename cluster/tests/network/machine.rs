@@ -11,7 +11,7 @@ use cluster::limits::REPLACE_AFTER;
 use cluster::members::Profile;
 use cluster::net::{self, Host, JoinOptions, Link, Net, Operator, Security};
 use cluster::snapshot::Inbox;
-use cluster::{Leader, Node, NodeOptions, ReserveOptions, SystemEnv};
+use cluster::{Format, Leader, Node, NodeOptions, ReserveOptions, SystemEnv};
 use storage::engine::mem::MemEngine;
 use storage::engine::{AnyEngine, Space, WriteBatch};
 use storage::log::{LogOptions, RaftLog};
@@ -25,10 +25,10 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 const LOG: LogOptions = LogOptions { segment_bytes: 64 << 10, cache_bytes: 64 << 10, max_bytes: 64 << 20 };
 const RESERVE_BYTES: u64 = 256 << 10;
 
-/// The name of a version, and the format features that it knows.
-pub(crate) type Version = (&'static str, &'static [&'static str]);
-pub(crate) const OLD: Version = ("1.0", &[]);
-pub(crate) const NEW: Version = ("2.0", &["novelty"]);
+/// The name of a version, and its format.
+pub(crate) type Version = (&'static str, Format);
+pub(crate) const OLD: Version = ("2.0", Format::PREVIOUS);
+pub(crate) const NEW: Version = ("3.0", Format::CURRENT);
 
 pub(crate) struct Machine {
     pub(crate) proxy: Arc<Proxy>,
@@ -44,10 +44,6 @@ impl Host for NoClients {
     fn client(&self, _: Link) {}
 
     fn query(&self, _: Link) {}
-
-    fn needs(&self) -> Vec<String> {
-        vec![]
-    }
 }
 
 /// Polls until there is a result.
@@ -100,10 +96,10 @@ impl Machine {
         Machine { proxy, disk, engine, dir: tempfile::tempdir().unwrap(), running: None }
     }
 
-    pub(crate) fn start(&mut self, (version, knows): Version, join: Option<String>) -> std::io::Result<()> {
+    pub(crate) fn start(&mut self, (version, format): Version, join: Option<String>) -> std::io::Result<()> {
         let (port, env) = (TcpListener::bind("127.0.0.1:0")?, Arc::new(SystemEnv::default()));
         *self.proxy.target.lock() = Some(port.local_addr()?);
-        let knows = knows.iter().map(|name| (*name).to_owned()).collect();
+        let knows = format.known_names().into();
         let join_options = JoinOptions {
             dir: self.dir.path().to_owned(),
             has_data: false,

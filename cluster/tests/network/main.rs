@@ -1,16 +1,14 @@
 //! Nodes with their real threads and connections in one process, for what the simulator's network stands in for. Each runs
 //! on a `machine` behind a `proxy`.
 
+mod format;
 mod full_disks;
 mod machine;
-mod older;
 mod proxy;
 
+use cluster::ProposeError;
 use cluster::keys::META;
-use cluster::members::MemberState;
-use cluster::net::{FeatureGateError, Rejection};
-use cluster::{NodeId, ProposeError};
-use machine::{Machine, NEW, OLD, comes, leader, run, three, write};
+use machine::{Machine, NEW, comes, leader, three, write};
 use proxy::Proxy;
 use storage::vfs::Faults;
 
@@ -102,56 +100,4 @@ fn empty_nodes_do_not_bootstrap_beside_a_member_that_dials_any_of_them() {
     std::thread::spawn(move || second.start(NEW, Some(list)));
     let rejected = first.start(NEW, Some(join)).unwrap_err().to_string();
     assert!(rejected.starts_with(&expected), "{rejected}");
-}
-
-fn require(all: &[Machine]) -> Result<(), FeatureGateError> {
-    comes("a reply", || {
-        let (at, leader) = leader(all);
-        Some(all[at].net().require(&leader, "novelty"))
-            .filter(|reply| !matches!(reply, Err(FeatureGateError::Propose(_))))
-    })
-}
-
-#[test]
-fn a_new_feature_waits_for_the_last_old_node_which_cannot_come_back_under_any_leader() {
-    let mut all = three([NEW, NEW, OLD]);
-    assert_eq!(require(&all), Err(FeatureGateError::Unknown(NodeId(3))));
-    all[2].stop();
-    assert_eq!(require(&all), Err(FeatureGateError::Unknown(NodeId(3))), "it may come back as it is");
-    all[2].start(NEW, None).unwrap();
-    comes("the format feature", || require(&all).ok());
-
-    // The format feature was never requested from the next leader.
-    let (at, _) = leader(&all);
-    all[at].stop();
-    let (next, _) = leader(&all);
-    let too_old = Rejection::TooOld { lacks: "novelty".to_owned(), version: OLD.0.to_owned() };
-    let rejected = Machine::at(Proxy::start()).start(OLD, Some(all[next].address())).unwrap_err();
-    assert!(rejected.to_string().ends_with(&too_old.to_string()), "{rejected}");
-    all[at].start(OLD, None).unwrap();
-    assert_eq!(run(all[at].net().expelled()), too_old);
-    assert_eq!(
-        all[at].net().check_own_features(all[at].node().members()),
-        Err(too_old),
-        "nor would it serve if it were elected"
-    );
-    all[at].stop();
-    all[at].start(NEW, None).unwrap();
-    comes("its return", || all[at].node().leader_id());
-    assert_eq!(all[at].net().check_own_features(all[at].node().members()), Ok(()));
-}
-
-#[test]
-fn an_old_node_that_leaves_holds_no_feature_up_and_is_not_taken_back() {
-    let mut all = three([NEW, NEW, OLD]);
-    // A spare that never runs: the old node keeps its vote.
-    let mut spare = Machine::at(Proxy::start());
-    spare.proxy.hang_all_links();
-    spare.start(NEW, Some(all[0].address())).unwrap();
-    spare.stop();
-    run(all[0].operator().set_state(NodeId(3), MemberState::Decommissioning)).unwrap();
-    all[2].stop();
-    require(&all).unwrap();
-    let rejected = run(all[0].operator().set_state(NodeId(3), MemberState::Active)).unwrap_err();
-    assert!(rejected.to_string().contains("cannot read the cluster's data"), "{rejected}");
 }

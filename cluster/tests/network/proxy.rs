@@ -1,12 +1,10 @@
-//! A proxy in front of a node's rpc port, which can take the frames for that node without passing them on, and can hide that
-//! callers know protobuf.
+//! A proxy in front of a node's rpc port, which can take the frames for that node without passing them on.
 
 use std::io::{self, Read as _, Write as _};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
+use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 
-use cluster::net::Encoding;
 use parking_lot::Mutex;
 use serde_json::Value;
 
@@ -19,23 +17,14 @@ pub(crate) struct Proxy {
     accepted: AtomicU64,
     /// Connections for frames with a lower number hang.
     hang_below: AtomicU64,
-    hides_protobuf: AtomicBool,
-    /// Of each connection: its purpose, and the first byte of the payload that follows the hello.
-    first_bytes: Mutex<Vec<(String, u8)>>,
 }
 
 impl Proxy {
     pub(crate) fn start() -> Arc<Proxy> {
         let port = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = port.local_addr().unwrap().to_string();
-        let proxy = Arc::new(Proxy {
-            address,
-            target: None.into(),
-            accepted: 0.into(),
-            hang_below: 0.into(),
-            hides_protobuf: false.into(),
-            first_bytes: Mutex::default(),
-        });
+        let proxy =
+            Arc::new(Proxy { address, target: None.into(), accepted: 0.into(), hang_below: 0.into() });
         let own = proxy.clone();
         std::thread::spawn(move || port.incoming().flatten().for_each(|caller| own.connect(caller)));
         proxy
@@ -47,16 +36,6 @@ impl Proxy {
 
     pub(crate) fn hang_all_links(&self) {
         self.hang_below.store(u64::MAX, SeqCst);
-    }
-
-    /// Makes further connections to the node agree on this encoding, and forgets the earlier ones.
-    pub(crate) fn negotiate(&self, encoding: Encoding) {
-        self.hides_protobuf.store(encoding == Encoding::Legacy, SeqCst);
-        self.first_bytes.lock().clear();
-    }
-
-    pub(crate) fn first_bytes(&self, purpose: &str) -> Vec<u8> {
-        self.first_bytes.lock().iter().filter(|(of, _)| of == purpose).map(|(_, byte)| *byte).collect()
     }
 
     fn connect(self: &Arc<Proxy>, mut caller: TcpStream) {
@@ -71,12 +50,9 @@ impl Proxy {
     }
 
     fn forward(&self, number: u64, caller: &mut TcpStream, node: &mut TcpStream) -> io::Result<()> {
-        let purpose = self.forward_hello(caller, node)?;
-        let (mut bytes, mut is_first) = (vec![0; 64 << 10], true);
+        let purpose = Proxy::forward_hello(caller, node)?;
+        let mut bytes = vec![0; 64 << 10];
         while let length @ 1.. = caller.read(&mut bytes)? {
-            if std::mem::take(&mut is_first) && length > HEADER_BYTES {
-                self.first_bytes.lock().push((purpose.clone(), bytes[HEADER_BYTES]));
-            }
             if purpose != "Frames" || number >= self.hang_below.load(SeqCst) {
                 node.write_all(&bytes[..length])?;
             }
@@ -85,14 +61,11 @@ impl Proxy {
     }
 
     /// Returns the connection's purpose.
-    fn forward_hello(&self, caller: &mut TcpStream, node: &mut TcpStream) -> io::Result<String> {
+    fn forward_hello(caller: &mut TcpStream, node: &mut TcpStream) -> io::Result<String> {
         let mut preamble = [0; PREAMBLE_BYTES];
         caller.read_exact(&mut preamble)?;
         node.write_all(&preamble)?;
-        let mut hello: Value = serde_json::from_slice(&read_message(caller)?)?;
-        if self.hides_protobuf.load(SeqCst) {
-            hello.as_object_mut().unwrap().remove("protobuf").unwrap();
-        }
+        let hello: Value = serde_json::from_slice(&read_message(caller)?)?;
         write_message(node, &serde_json::to_vec(&hello)?)?;
         Ok(hello["purpose"].as_str().unwrap().to_owned())
     }

@@ -1,4 +1,2 @@
-# Gives the standalone node a GIN index to rebuild, and installs the new binary.
-URL=postgresql://postgres:$(cat phantom-data/postgres-password)@127.0.0.1:5432/postgres
-psql "$URL" -c 'CREATE TABLE event (body jsonb)' -c 'CREATE INDEX ON event USING gin (body)'
+# Installs the new binary.
 ln -sf "$BINARY" bin/phantomdb

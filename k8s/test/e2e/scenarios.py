@@ -13,7 +13,7 @@ from e2e.load import under_load
 from e2e.release import Release
 
 # The commit of the newest release.
-RELEASED = "6a8c1f2f"
+RELEASED = "a1e1434e"
 
 
 def upgrade(release: Release) -> None:

@@ -1,11 +1,10 @@
 //! An access rule, and how it matches clients.
 
 use super::{ProviderOptions, UserMap};
-use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 use std::sync::Arc;
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug)]
 pub(crate) struct Rule {
     /// Where it begins in its file.
     pub(crate) line: i32,
@@ -16,14 +15,11 @@ pub(crate) struct Rule {
     pub(super) network: Option<Network>,
     pub(crate) method: Method,
     pub(crate) client_cert: Option<ClientCert>,
-    /// Release 0.1.0, which gets rules as JSON, knows no method that has any.
-    #[serde(skip)]
     pub(crate) options: ProviderOptions,
-    #[serde(skip)]
     pub(crate) map: Option<Arc<UserMap>>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ConnectionType {
     Local,
     Host,
@@ -32,13 +28,13 @@ pub(super) enum ConnectionType {
 }
 
 /// An item of a list of databases or of roles.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug)]
 pub(super) struct Name {
     pub(super) text: String,
     pub(super) means: Meaning,
 }
 
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug)]
 pub(super) enum Meaning {
     Itself,
     All,
@@ -51,13 +47,13 @@ pub(super) enum Meaning {
 }
 
 /// Address and mask have the same address family.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug)]
 pub(super) struct Network {
     pub(super) address: IpAddr,
     pub(super) mask: IpAddr,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Method {
     Trust,
     Reject,
@@ -74,7 +70,7 @@ pub(crate) enum Method {
 }
 
 /// What a client's certificate has to be, whatever the method.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ClientCert {
     /// Signed by an authority of `--tls-client-ca`.
     VerifyCa,

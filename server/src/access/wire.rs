@@ -27,8 +27,7 @@ impl Rule {
             databases: self.databases.iter().map(encode_name).collect(),
             roles: self.roles.iter().map(encode_name).collect(),
             network: self.network.map(network),
-            // A node that knows no maps would admit a client whose name is the role's.
-            method: encode_method(if self.map.is_some() { Method::Reject } else { self.method }).into(),
+            method: encode_method(self.method).into(),
             client_cert: client_cert.into(),
             options: self.options.0.clone(),
             map: self.map.as_ref().map(|map| encode_map(map, self.method)),

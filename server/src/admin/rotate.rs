@@ -60,10 +60,8 @@ pub(super) fn describe(status: &CredentialStatus) -> String {
         Some(step) if status.paused => format!("paused after step {}", step.name()),
         Some(step) => format!("step {}", step.name()),
     };
-    let nodes = status
-        .waiting_for
-        .iter()
-        .map(|it| format!("\n         waiting for node {}: {}", it.node.0, it.reason));
+    let nodes =
+        status.waiting_for.iter().map(|it| format!("\n         waiting for node {}: {}", it.node, it.reason));
     format!("generation {}: {progress}{}", status.generation, String::from_iter(nodes))
 }
 
@@ -97,12 +95,10 @@ impl<'c> Client<'c> {
     async fn status(&mut self) -> Result<CredentialStatus, StartError> {
         let of_leader = async |operator: &Operator| {
             let status = operator.status().await?;
-            // A node that has just lost its lease names the next leader, and knows as little as an older version.
+            // A node that has just lost its lease names the next leader, and knows no credentials.
             let why = match (status.credentials, status.leader) {
                 (Some(credentials), _) => return Ok((credentials, status.nodes)),
-                (None, Some(_)) => {
-                    "the credentials cannot be rotated while this node or the leader runs an older version"
-                }
+                (None, Some(_)) => "the leader is changing",
                 (None, None) => "the cluster has no leader",
             };
             Err(NetError::Rejected(Rejection::Later(why.to_owned())))

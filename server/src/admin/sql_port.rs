@@ -52,8 +52,6 @@ impl SqlPort {
             MemberState::Decommissioning => format!("pg_decommission_node('{}', false)", node.0),
             MemberState::Removed => return Err(never("a node leaves by being decommissioned")),
         };
-        // An older version would accept a drain, and then could not report its progress.
-        self.status().await?;
         self.call(&call).await.map(drop)
     }
 

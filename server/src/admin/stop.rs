@@ -38,7 +38,7 @@ async fn obstacle(show: &Show, id: NodeId) -> Result<Option<String>, StartError>
     let node = member(&status, id)?;
     Ok(match node.can_stop {
         Some(_) => node.reason.clone(),
-        None => Some("the leader or the contacted node is of an older version, which cannot tell".to_owned()),
+        None => Some("the leader is changing".to_owned()),
     })
 }
 

@@ -1,12 +1,11 @@
 //! `phantomdb backup`. All but `create` work on the location itself, and need no server.
 
-use super::{StoredFeatures, client, dropped_spans};
+use super::{client, dropped_spans};
 use crate::admin::{columns, json};
 use crate::cli::{BackupCommand, BackupPlace};
 use crate::start::{StartError, failed, print};
 use backup::{Contents, Manifest, Repository, RepositoryConfig, Work, time};
 use cluster::{Env, SystemEnv};
-use std::sync::Arc;
 use storage::Ts;
 
 pub async fn run(command: BackupCommand) -> Result<(), StartError> {
@@ -55,11 +54,7 @@ async fn with<T: Send + 'static>(
     then: impl FnOnce(&Work, Repository) -> backup::Result<T> + Send + 'static,
 ) -> Result<T, StartError> {
     let place = here(place.location, place.passphrase_file)?;
-    Work::run(move |work| then(work, open(work, &place)?)).await.map_err(failed)
-}
-
-pub(super) fn open(work: &Work, place: &RepositoryConfig) -> backup::Result<Repository> {
-    Repository::open(work, place, Arc::new(StoredFeatures(None)))
+    Work::run(move |work| then(work, Repository::open(work, &place)?)).await.map_err(failed)
 }
 
 /// A directory may be named from the current one.

@@ -4,20 +4,19 @@
 //! The file `RESTORING` is created first, and removed when all other files are durable. No node starts in such a directory, and
 //! another restore starts over.
 
-use super::commands::{here, open, size};
+use super::commands::{here, size};
 use super::dropped_spans;
 use crate::cli::Restore;
 use crate::encryption::encrypt;
 use crate::node::open_storage;
 use crate::private::make_private;
 use crate::start::{StartError, failed, print};
-use crate::store::{PENDING_RESTORE, RESTORING, Store};
+use crate::store::{RESTORING, Store};
 use backup::{BackupId, PendingRestore, Plan, RepositoryConfig, RestoreSnapshot, RestoreTarget, Work, time};
 use cluster::keys::user_tables;
 use cluster::{Env, NodeOptions, SystemEnv};
 use jiff::civil::DateTime;
 use jiff::{Timestamp, tz::TimeZone};
-use sql::catalog::feature::OUT_OF_LINE_VALUES;
 use sql::shared::restore_id;
 use std::path::Path;
 use std::sync::Arc;
@@ -70,7 +69,7 @@ pub async fn run(options: Restore) -> Result<(), StartError> {
     check_empty(&dir).map_err(failed)?;
     let masters = options.keys.read().map_err(StartError)?;
     Work::run(move |work| {
-        let mut restore = backup::Restore::new(work, open(work, &place)?, restore_target)?;
+        let mut restore = backup::Restore::new(work, backup::Repository::open(work, &place)?, restore_target)?;
         let _lock = begin(&dir)?;
         let entries = loop {
             clear(&dir)?;
@@ -83,8 +82,7 @@ pub async fn run(options: Restore) -> Result<(), StartError> {
             }
         };
         restore.warnings().iter().for_each(|warning| print(&format!("Warning: {warning}\n")));
-        let of_rows = Some(OUT_OF_LINE_VALUES.name).filter(|name| restore.may_have(name));
-        Store::restored(&dir, of_rows.into_iter().chain(pending.as_ref().map(|_| PENDING_RESTORE)))?;
+        Store::restored(&dir, pending.is_some())?;
         let start = format!("phantomdb start --data-dir {}", dir.display());
         print(&match &pending {
             None => format!("Done: {entries} rows and index entries. Next: {start}\n"),

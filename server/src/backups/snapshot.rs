@@ -41,6 +41,10 @@ impl Opened {
         let snapshot = restore.open(work, &dropped_spans(), &scratch)?;
         Ok(Opened(Arc::new(Mutex::new(OpenedState { restore, snapshot, scratch, this_cluster }))))
     }
+
+    pub(super) fn format(&self) -> cluster::Format {
+        self.0.lock().restore.format()
+    }
 }
 
 impl OpenedState {

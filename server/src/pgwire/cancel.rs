@@ -4,7 +4,6 @@
 //! - It waits, with its session, for the next leader: its node queues the requests received meanwhile, and they arrive with
 //!   the session. Only the leader knows which key is whose.
 
-use serde::{Deserialize, Serialize};
 use sql::shared::SessionHandle;
 use tokio::sync::broadcast::{Receiver, Sender, error::TryRecvError};
 
@@ -12,7 +11,7 @@ use tokio::sync::broadcast::{Receiver, Sender, error::TryRecvError};
 const MAX_QUEUED: usize = 64;
 
 /// What a cancel request names.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct CancelKey {
     pub(crate) pid: i32,
     pub(crate) secret: [u8; 4],

@@ -613,17 +613,17 @@ impl Connection {
 
     /// The client's socket gets the session's settings, on the node that has it.
     fn follow_keepalive(&mut self) {
-        let (had, requested) =
-            (tunnel::keepalive(self.origin.keepalive), self.session.settings().live().keepalive);
-        match (self.socket.tcp(), self.socket.relay_encoding()) {
+        let (had, requested) = (self.origin.keepalive, self.session.settings().live().keepalive);
+        match self.socket.tcp() {
             _ if had == requested => return,
-            (Some(tcp), _) => TcpKeepalive::of(had).follow(tcp, requested),
-            (None, Some(encoding)) => {
-                tunnel::ControlMessage::Keepalive(requested).put(encoding, &mut self.out)
+            Some(tcp) => TcpKeepalive::of(had).follow(tcp, requested),
+            None if self.socket.is_relayed() => {
+                let requested = crate::proxy::wire::encode_keepalive(requested);
+                tunnel::put_control(&mut self.out, tunnel::ControlMessage::Keepalive(requested));
             }
-            (None, None) => {}
+            None => {}
         }
-        self.origin.keepalive = tunnel::numbers(requested);
+        self.origin.keepalive = requested;
     }
 
     pub(super) fn push_notifications(&mut self) {

@@ -14,7 +14,7 @@ use crate::access::{self, KeyCache, Method, Pauses, Rule};
 use crate::proxy::client_connection::ClientConnection;
 use crate::proxy::multiplexer::{End, Multiplexer, Multiplexers, Stream};
 use crate::proxy::session_migration::leave;
-use crate::proxy::tunnel::{ClientRequest, Handshake, Origin, numbers};
+use crate::proxy::tunnel::{ClientRequest, Handshake, Origin};
 use crate::role::{Role, Serving};
 use crate::tls::Tls;
 use cluster::net::Link;
@@ -107,8 +107,7 @@ impl Accepted {
         match self {
             Accepted::Tcp(socket, peer) => {
                 socket.set_nodelay(true)?;
-                let (own, keepalive) =
-                    (socket.local_addr().ok(), numbers(TcpKeepalive::open(&socket)?.keepalive()));
+                let (own, keepalive) = (socket.local_addr().ok(), TcpKeepalive::open(&socket)?.keepalive());
                 Ok((Socket::plain(socket), Origin { own, keepalive, ..Origin::new(Peer::Tcp(peer)) }))
             }
             Accepted::Local(socket) => {
@@ -177,7 +176,7 @@ impl Listener {
                 }
             };
             let ended = match link.move_here() {
-                Ok(()) => Multiplexer::new(link.encoding()).carry(End::Leader, link, arrive).await,
+                Ok(()) => Multiplexer::new().carry(End::Leader, link, arrive).await,
                 failed => failed,
             };
             tracing::debug!(?ended, "a link of a relaying node has ended");
@@ -258,7 +257,7 @@ impl Listener {
         mut stream: Stream,
         pass: &ConnectionPermit,
     ) -> io::Result<Option<Received>> {
-        let handshake = Handshake::read(stream.encoding(), &mut stream).await?;
+        let handshake = Handshake::read(&mut stream).await?;
         if let ClientRequest::Cancel(key) = handshake.want
             && self.shared.role.cancel(key.pid, &key.secret)
         {

@@ -9,7 +9,7 @@ use super::startup::Startup;
 use super::{admit, auth, connection_log, encode};
 use crate::config::Config;
 use crate::proxy::client_connection::{ClientConnection, FINAL_MESSAGE_TIMEOUT, no_leader_yet, terminated};
-use crate::proxy::tunnel::{ClientRequest, Origin, keepalive, parse_session_state};
+use crate::proxy::tunnel::{ClientRequest, Origin, parse_session_state};
 use crate::role::{Services, until};
 use cluster::net::ConnectionPermit;
 use pgwire::messages::startup::Authentication;
@@ -186,7 +186,7 @@ fn start(
         role_name: Arc::from(startup.user.as_str()),
         superuser: login.superuser,
     });
-    for (name, value) in TcpKeepalive::of(keepalive(origin.keepalive)).settings() {
+    for (name, value) in TcpKeepalive::of(origin.keepalive).settings() {
         if !session.settings().has_default(name) {
             session.settings_mut().set_base(name, &value.to_string(), SettingSource::Server)?;
         }

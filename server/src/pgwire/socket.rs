@@ -4,7 +4,7 @@ use super::keepalive;
 use super::pipe::Pipe;
 use crate::proxy::multiplexer::Stream;
 use cluster::Lease;
-use cluster::net::{Encoding, MaybeTlsStream};
+use cluster::net::MaybeTlsStream;
 use std::io;
 use std::os::fd::AsFd;
 use std::pin::Pin;
@@ -56,14 +56,6 @@ impl Socket {
     /// The other end is a relay, which takes messages of its own (`tunnel`).
     pub(crate) fn is_relayed(&self) -> bool {
         matches!(self.transport, Transport::Relayed(_))
-    }
-
-    /// How the relay, if there is one, takes them.
-    pub(crate) fn relay_encoding(&self) -> Option<Encoding> {
-        match &self.transport {
-            Transport::Relayed(stream) => Some(stream.encoding()),
-            Transport::Direct(_) | Transport::Local(_) | Transport::Pipe(_) => None,
-        }
     }
 
     /// The link to the relay has ended, for all of its clients.

@@ -8,7 +8,6 @@ use super::socket::Socket;
 use cluster::net::ConnectionPermit;
 use pgwire::messages::response::{GssEncResponse, SslResponse};
 use pgwire::messages::startup::{GssEncRequest, SslRequest};
-use serde::{Deserialize, Serialize};
 use sql::shared::session_registry::Rejected;
 use sql::{SqlError, SqlState};
 use std::io;
@@ -24,7 +23,7 @@ pub(crate) const TLS_HANDSHAKE: u8 = 0x16;
 const MAX_NEGOTIATIONS: usize = 4;
 
 /// What the client requested in its startup packet.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Startup {
     pub user: String,
     pub database: String,

@@ -209,7 +209,7 @@ impl ClientConnection {
         (self.handshake.term, self.handshake.relay) =
             (Some(host.term.0), Some(shared.role.node.cluster.id()));
         tokio::select! {
-            written = self.handshake.write(stream.encoding(), &mut stream) => written.ok()?,
+            written = self.handshake.write(&mut stream) => written.ok()?,
             () = &mut replaced => return None,
         }
         if matches!(self.handshake.want, ClientRequest::Cancel(_)) {

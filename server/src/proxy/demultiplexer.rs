@@ -1,7 +1,7 @@
 //! Extracts control messages (`tunnel`) from the leader's byte stream, at any chunk boundaries. Messages for the client are
 //! streamed through, so a large row is never buffered whole.
 
-use super::tunnel::{ControlMessage, MAX_CONTROL_LENGTH};
+use super::tunnel::{CONTROL, ControlMessage, MAX_CONTROL_LENGTH, read_control};
 use crate::pgwire::kind;
 use std::io;
 
@@ -50,7 +50,7 @@ impl Demultiplexer {
             }
             let [kind, a, b, c, d, ..] = self.held[..] else { return Err(malformed()) };
             let body = (u32::from_be_bytes([a, b, c, d]) as usize).checked_sub(4).ok_or_else(malformed)?;
-            if !ControlMessage::is_kind(kind) {
+            if kind != CONTROL {
                 let looked_at = if kind == kind::ERROR_RESPONSE { body.min(FATAL.len()) } else { 0 };
                 if !self.hold(&mut bytes, HEADER + looked_at) {
                     return Ok(());
@@ -66,7 +66,7 @@ impl Demultiplexer {
                 return Err(malformed());
             } else if self.hold(&mut bytes, HEADER + body) {
                 seen(Demultiplexed::ControlMessage(
-                    ControlMessage::read(kind, &self.held[HEADER..]).ok_or_else(malformed)?,
+                    read_control(&self.held[HEADER..]).ok_or_else(malformed)?,
                 ));
                 self.held.clear();
             } else {
@@ -85,26 +85,26 @@ impl Demultiplexer {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tunnel::keepalive;
+    use super::super::tunnel::put_control;
     use super::*;
-    use cluster::net::Encoding;
+    use cluster::proto::proxy::{Empty, Keepalive, SessionState};
 
     #[test]
     fn the_client_gets_its_messages_alone_wherever_the_bytes_are_cut() {
         let asides = || {
             [
-                ControlMessage::SessionState(Some("{}".into())),
-                ControlMessage::Keepalive(keepalive([1, 2, 3, 4])),
-                ControlMessage::SessionState(None),
-                ControlMessage::IdleState(0),
-                ControlMessage::IdleState(7),
-                ControlMessage::Leave,
+                ControlMessage::SessionState(SessionState { serialized: Some("{}".into()) }),
+                ControlMessage::Keepalive(Keepalive { idle: 1, interval: 2, count: 3, user_timeout: 4 }),
+                ControlMessage::SessionState(SessionState { serialized: None }),
+                ControlMessage::Idle(0),
+                ControlMessage::Idle(7),
+                ControlMessage::Leave(Empty {}),
             ]
         };
         // A row that holds what looks like one of the leader's messages.
         let for_client = b"D\0\0\0\x09\x03\0\0\0\x04E\0\0\0\x0cSERROR\0\0E\0\0\0\x0cSFATAL\0\x001\0\0\0\x04";
         let mut bytes = for_client.to_vec();
-        asides().into_iter().for_each(|control| control.put(Encoding::Protobuf, &mut bytes));
+        asides().into_iter().for_each(|control| put_control(&mut bytes, control));
         for size in 1..=bytes.len() {
             let (mut demultiplexer, mut out, mut seen) = (Demultiplexer::default(), vec![], vec![]);
             bytes

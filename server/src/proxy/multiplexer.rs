@@ -14,7 +14,6 @@ mod stream;
 mod tests;
 
 use bytes::{Buf, BytesMut};
-use cluster::net::Encoding;
 use frame::{Frame, StreamId};
 use parking_lot::Mutex;
 pub(crate) use pool::Multiplexers;
@@ -47,9 +46,8 @@ pub(crate) enum End {
 pub(crate) struct Multiplexer(Arc<Mutex<MultiplexerState>>);
 
 impl Multiplexer {
-    /// For a link with this encoding, which the messages on its streams have too.
-    pub(crate) fn new(encoding: Encoding) -> Multiplexer {
-        Multiplexer(Arc::new(Mutex::new(MultiplexerState::new(encoding))))
+    pub(crate) fn new() -> Multiplexer {
+        Multiplexer(Arc::new(Mutex::new(MultiplexerState::new())))
     }
 
     /// A new stream, unless the multiplexer is full or closed. Only the end that has dialed opens them.
@@ -114,7 +112,7 @@ impl Multiplexer {
     /// Takes the whole frames; returns the streams that they have opened.
     fn take_in(&self, bytes: &mut BytesMut) -> io::Result<Vec<StreamId>> {
         let (mut state, mut rest, mut opened) = (self.0.lock(), &bytes[..], vec![]);
-        while let Some((id, frame)) = Frame::take(state.encoding, &mut rest)? {
+        while let Some((id, frame)) = Frame::take(&mut rest)? {
             opened.extend((frame == Frame::Open).then_some(id));
             state.hear(id, frame)?;
         }

@@ -7,12 +7,14 @@
 use super::client_connection::ClientConnection;
 use super::demultiplexer::{Demultiplexed, Demultiplexer};
 use super::multiplexer::Stream;
-use super::tunnel::{ClientRequest, ControlMessage, Handshake, keepalive, numbers};
+use super::tunnel::{ClientRequest, ControlMessage, Handshake};
+use super::wire::decode_keepalive;
 use crate::pgwire::encode::without_body;
 use crate::pgwire::input::Input;
 use crate::pgwire::keepalive::TcpKeepalive;
 use crate::pgwire::kind;
 use cluster::net::ConnectionPermit;
+use cluster::proto::proxy::SessionState;
 use std::io;
 use std::mem::MaybeUninit;
 use std::pin::Pin;
@@ -241,24 +243,23 @@ impl Known {
         match demultiplexed {
             Demultiplexed::Message => self.idle_at = None,
             Demultiplexed::Fatal => (self.idle_at, self.has_failed) = (None, true),
-            Demultiplexed::ControlMessage(ControlMessage::SessionState(serialized)) => {
+            Demultiplexed::ControlMessage(ControlMessage::SessionState(SessionState { serialized })) => {
                 pass.is_known();
                 (*cancels, client_conn.heard) = (vec![], None);
                 self.cannot_move = serialized.is_none();
                 serialized.into_iter().for_each(|serialized| *want = ClientRequest::Resume(serialized));
             }
-            Demultiplexed::ControlMessage(ControlMessage::IdleState(processed)) => {
-                self.idle_at = Some(processed)
-            }
-            Demultiplexed::ControlMessage(ControlMessage::Leave) => self.leaves = true,
+            Demultiplexed::ControlMessage(ControlMessage::Idle(processed)) => self.idle_at = Some(processed),
+            Demultiplexed::ControlMessage(ControlMessage::Leave(_)) => self.leaves = true,
             Demultiplexed::ControlMessage(ControlMessage::MoveTo(node)) => {
-                (self.leaves, client_conn.destination) = (true, Some(node))
+                (self.leaves, client_conn.destination) = (true, Some(cluster::NodeId(node)))
             }
             Demultiplexed::ControlMessage(ControlMessage::Keepalive(requested)) => {
+                let requested = decode_keepalive(requested);
                 if let Some(tcp) = client_conn.socket.tcp() {
-                    TcpKeepalive::of(keepalive(origin.keepalive)).follow(tcp, requested);
+                    TcpKeepalive::of(origin.keepalive).follow(tcp, requested);
                 }
-                origin.keepalive = numbers(requested);
+                origin.keepalive = requested;
             }
         }
     }

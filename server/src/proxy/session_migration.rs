@@ -6,13 +6,14 @@
 
 use super::client_connection::{FINAL_MESSAGE_TIMEOUT, leadership_lost};
 use super::placement::CommitLeaders;
-use super::tunnel::{ControlMessage, Handshake, session_state_json};
+use super::tunnel::{ControlMessage, Handshake, put_control, session_state_json};
 use crate::pgwire::auth::{flush, reject};
 use crate::pgwire::connection::Connection;
 use crate::pgwire::kind;
 use crate::pgwire::socket::Socket;
 use crate::role::LeaseStart;
 use cluster::NodeId;
+use cluster::proto::proxy::{Empty, SessionState};
 use sql::cancel::CancelReason;
 use sql::shared::{Phase, SessionHandle};
 use std::io;
@@ -88,12 +89,15 @@ impl Connection {
         self.idle_state.is_idle =
             self.session.txn().phase() == Phase::Idle && !self.idle_state.awaits_execute;
         self.plan_migration();
-        let Some(encoding) = self.socket.relay_encoding().filter(|_| self.idle_state.is_idle) else { return };
+        if !(self.socket.is_relayed() && self.idle_state.is_idle) {
+            return;
+        }
         let version = (self.session.state_version(), self.services.lease_start());
         if self.idle_state.reported.replace(version) != Some(version) {
-            ControlMessage::SessionState(self.serialized_state()).put(encoding, &mut self.out);
+            let state = SessionState { serialized: self.serialized_state() };
+            put_control(&mut self.out, ControlMessage::SessionState(state));
         }
-        ControlMessage::IdleState(self.input.taken()).put(encoding, &mut self.out);
+        put_control(&mut self.out, ControlMessage::Idle(self.input.taken()));
     }
 
     /// Whether the relay has the state of this idle session under an earlier lease, and so could soon not resume it elsewhere.
@@ -179,12 +183,16 @@ impl Connection {
 
 /// Redirects a relay to another node, and waits until it has received the message, since this node may be about to stop.
 pub(crate) async fn leave(socket: &mut Socket, migration: Option<Migration>) -> io::Result<()> {
-    let (encoding, mut out) = (socket.relay_encoding().expect("only a relay is redirected"), vec![]);
+    assert!(socket.is_relayed(), "only a relay is redirected");
+    let mut out = vec![];
     let destination = migration.as_ref().and_then(|migration| migration.destination);
     if let Some(Migration { state, .. }) = migration {
-        ControlMessage::SessionState(Some(state)).put(encoding, &mut out);
+        put_control(&mut out, ControlMessage::SessionState(SessionState { serialized: Some(state) }));
     }
-    destination.map_or(ControlMessage::Leave, ControlMessage::MoveTo).put(encoding, &mut out);
+    put_control(
+        &mut out,
+        destination.map_or(ControlMessage::Leave(Empty {}), |node| ControlMessage::MoveTo(node.0)),
+    );
     let said = async {
         flush(socket, &mut out).await?;
         tokio::io::copy(socket, &mut tokio::io::sink()).await

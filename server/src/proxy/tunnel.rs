@@ -4,14 +4,13 @@
 //! come. The leader sends what it would send to the client, and in between each [`ControlMessage`] as the body of a message of
 //! type 5, which PostgreSQL does not have. `proxy.proto` defines both.
 
-use super::{legacy, wire};
+use super::wire;
 use crate::access::{ClientIdentity, LoginSource, Rule, Transport};
 use crate::pgwire::cancel::CancelKey;
 use crate::pgwire::encode::message;
 use crate::pgwire::startup::Startup;
 use crate::role::LeaseStart;
 use cluster::NodeId;
-use cluster::net::Encoding;
 use cluster::proto::proxy::Control;
 use prost::Message;
 use serde::{Deserialize, Serialize};
@@ -22,8 +21,11 @@ use std::io;
 use std::net::SocketAddr;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
-const CONTROL: u8 = 5;
-/// Of a session's serialized state.
+pub(crate) use cluster::proto::proxy::control::Kind as ControlMessage;
+
+/// The type of the message that holds a control message.
+pub(super) const CONTROL: u8 = 5;
+/// This limits a session's serialized state.
 const MAX_STATE_LENGTH: usize = 4 << 20;
 /// With room for the fields around a state.
 pub(super) const MAX_CONTROL_LENGTH: usize = MAX_STATE_LENGTH + 64;
@@ -33,15 +35,15 @@ const MAX_HANDSHAKE_LENGTH: usize = 2 * MAX_STATE_LENGTH;
 const MAX_HANDSHAKE_FIELDS: usize = 1 << 19;
 
 /// A client's connection as seen by the node that accepted it.
-#[derive(Clone, Serialize, Deserialize)]
+#[derive(Clone)]
 pub(crate) struct Origin {
     pub(crate) peer: Peer,
     pub(crate) own: Option<SocketAddr>,
     pub(crate) is_tls: bool,
     /// The channel binding data of a TLS connection.
     pub(crate) certificate_hash: Option<Vec<u8>>,
-    /// As the socket has it: see `numbers`.
-    pub(crate) keepalive: [i32; 4],
+    /// The settings that the socket has.
+    pub(crate) keepalive: Keepalive,
     /// The common name in the client's certificate, if it has shown a valid one; empty if that has none.
     pub(crate) client_name: Option<String>,
     /// Whose process is at the other end of the Unix socket.
@@ -60,7 +62,7 @@ impl Origin {
             own: None,
             is_tls: false,
             certificate_hash: None,
-            keepalive: [0; 4],
+            keepalive: Keepalive::default(),
             client_name: None,
             uid: None,
             system_user: None,
@@ -86,7 +88,7 @@ impl Origin {
 }
 
 /// What a client requests from the leader.
-#[derive(Clone, Serialize, Deserialize)]
+#[derive(Clone)]
 pub(crate) enum ClientRequest {
     Start(Startup),
     /// The JSON of a `SerializedSession`: a relay keeps it without reading it.
@@ -94,21 +96,17 @@ pub(crate) enum ClientRequest {
     Cancel(CancelKey),
 }
 
-#[derive(Clone, Serialize, Deserialize)]
+#[derive(Clone)]
 pub(crate) struct Handshake {
     pub(crate) origin: Origin,
     pub(crate) want: ClientRequest,
     /// Cancel requests that arrived while the client's statement waited for a leader; one may target it (`cancel`).
     pub(crate) cancels: Vec<CancelKey>,
-    /// The term whose leader the relay means; older versions do not name it. The relay drops the stream when it hears of a
+    /// The term whose leader the relay means. The relay drops the stream when it hears of a
     /// later term, and opens another.
-    #[serde(default)]
     pub(crate) term: Option<u64>,
-    /// The relay's node; older versions do not name it.
-    #[serde(skip)]
     pub(crate) relay: Option<NodeId>,
     /// The session's last node has chosen the receiver.
-    #[serde(skip)]
     pub(crate) is_directed: bool,
 }
 
@@ -117,24 +115,14 @@ impl Handshake {
         Handshake { origin, want, cancels: vec![], term: None, relay: None, is_directed: false }
     }
 
-    pub(crate) async fn write(
-        &self,
-        encoding: Encoding,
-        to: &mut (impl AsyncWrite + Unpin),
-    ) -> io::Result<()> {
-        let body = match encoding {
-            Encoding::Protobuf => wire::encode_handshake(self).encode_to_vec(),
-            Encoding::Legacy => legacy::encode_handshake(self)?,
-        };
+    pub(crate) async fn write(&self, to: &mut (impl AsyncWrite + Unpin)) -> io::Result<()> {
+        let body = wire::encode_handshake(self).encode_to_vec();
         to.write_all(&[&u32::try_from(body.len()).unwrap_or(u32::MAX).to_be_bytes(), &body[..]].concat())
             .await?;
         to.flush().await
     }
 
-    pub(crate) async fn read(
-        encoding: Encoding,
-        from: &mut (impl AsyncRead + Unpin),
-    ) -> io::Result<Handshake> {
+    pub(crate) async fn read(from: &mut (impl AsyncRead + Unpin)) -> io::Result<Handshake> {
         let invalid = |why| io::Error::new(io::ErrorKind::InvalidData, why);
         let length = from.read_u32().await? as usize;
         if length > MAX_HANDSHAKE_LENGTH {
@@ -142,53 +130,25 @@ impl Handshake {
         }
         let mut body = vec![0; length];
         from.read_exact(&mut body).await?;
-        let handshake = match encoding {
-            Encoding::Protobuf => {
-                cluster::proto::decode(body.into(), MAX_HANDSHAKE_FIELDS).and_then(wire::decode_handshake)
-            }
-            Encoding::Legacy => legacy::decode_handshake(&body),
-        };
+        let handshake =
+            cluster::proto::decode(body.into(), MAX_HANDSHAKE_FIELDS).and_then(wire::decode_handshake);
         handshake.ok_or_else(|| invalid("a relay's handshake is malformed"))
     }
 }
 
-/// A control message from the leader to the relay.
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) enum ControlMessage {
-    SessionState(Option<String>),
-    IdleState(u64),
-    Leave,
-    /// As `Leave`, to this node.
-    MoveTo(NodeId),
-    Keepalive(Keepalive),
+/// Appends a control message from the leader to the relay.
+pub(crate) fn put_control(out: &mut Vec<u8>, kind: ControlMessage) {
+    message(out, CONTROL, |out| Control { kind: Some(kind) }.encode(out).expect("a vector grows"));
 }
 
-impl ControlMessage {
-    pub(crate) fn is_kind(kind: u8) -> bool {
-        kind == CONTROL || legacy::is_control(kind)
-    }
-
-    pub(crate) fn put(self, encoding: Encoding, out: &mut Vec<u8>) {
-        match encoding {
-            Encoding::Protobuf => {
-                message(out, CONTROL, |out| wire::encode_control(self).encode(out).expect("a vector grows"))
-            }
-            Encoding::Legacy => legacy::put_control(self, out),
-        }
-    }
-
-    pub(crate) fn read(kind: u8, body: &[u8]) -> Option<ControlMessage> {
-        match kind {
-            CONTROL => wire::decode_control(Control::decode(body).ok()?),
-            _ => legacy::read_control(kind, body),
-        }
-    }
+pub(super) fn read_control(body: &[u8]) -> Option<ControlMessage> {
+    Control::decode(body).ok()?.kind
 }
 
-/// What the server adds to the fields of a `SerializedSession`. Older versions neither write nor read it.
+/// What the server adds to the fields of a `SerializedSession`.
 #[derive(Serialize, Deserialize)]
 struct Stamp {
-    lease_start: Option<LeaseStart>,
+    lease_start: LeaseStart,
 }
 
 pub(crate) fn session_state_json(serialized: &SerializedSession, lease: LeaseStart) -> Option<String> {
@@ -199,19 +159,11 @@ pub(crate) fn session_state_json(serialized: &SerializedSession, lease: LeaseSta
         #[serde(flatten)]
         stamp: Stamp,
     }
-    let stamped = Stamped { serialized, stamp: Stamp { lease_start: Some(lease) } };
+    let stamped = Stamped { serialized, stamp: Stamp { lease_start: lease } };
     serde_json::to_string(&stamped).ok().filter(|json| json.len() <= MAX_STATE_LENGTH)
 }
 
 /// The serialized state, and the lease that made it.
-pub(crate) fn parse_session_state(json: &str) -> serde_json::Result<(SerializedSession, Option<LeaseStart>)> {
+pub(crate) fn parse_session_state(json: &str) -> serde_json::Result<(SerializedSession, LeaseStart)> {
     Ok((serde_json::from_str(json)?, serde_json::from_str::<Stamp>(json)?.lease_start))
-}
-
-pub(crate) fn numbers(keepalive: Keepalive) -> [i32; 4] {
-    [keepalive.idle, keepalive.interval, keepalive.count, keepalive.user_timeout]
-}
-
-pub(crate) fn keepalive([idle, interval, count, user_timeout]: [i32; 4]) -> Keepalive {
-    Keepalive { idle, interval, count, user_timeout }
 }

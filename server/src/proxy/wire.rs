@@ -1,12 +1,13 @@
-//! The handshake and the control messages of a `tunnel`, as `proxy.proto` has them. Decoding gives `None` if something is
+//! The handshake of a `tunnel`, as `proxy.proto` has it. Decoding gives `None` if something is
 //! missing, unknown or out of range.
 
-use super::tunnel::{ClientRequest, ControlMessage, Handshake, Origin, keepalive, numbers};
+use super::tunnel::{ClientRequest, Handshake, Origin};
 use crate::access::Rule;
 use crate::pgwire::cancel::CancelKey;
 use crate::pgwire::startup::Startup;
 use cluster::NodeId;
-use cluster::proto::proxy::{self as proto, control::Kind, handshake::Want, startup::Setting};
+use cluster::proto::proxy::{self as proto, handshake::Want, startup::Setting};
+use sql::settings::Keepalive;
 use sql::shared::Peer;
 
 pub(super) fn encode_handshake(handshake: &Handshake) -> proto::Handshake {
@@ -102,106 +103,97 @@ fn decode_key(key: &proto::CancelKey) -> CancelKey {
     CancelKey { pid: key.pid, secret: key.secret.to_be_bytes() }
 }
 
-fn encode_keepalive([idle, interval, count, user_timeout]: [i32; 4]) -> proto::Keepalive {
+pub(crate) fn encode_keepalive(
+    Keepalive { idle, interval, count, user_timeout }: Keepalive,
+) -> proto::Keepalive {
     proto::Keepalive { idle, interval, count, user_timeout }
 }
 
-fn decode_keepalive(keepalive: proto::Keepalive) -> [i32; 4] {
-    [keepalive.idle, keepalive.interval, keepalive.count, keepalive.user_timeout]
-}
-
-pub(super) fn encode_control(control: ControlMessage) -> proto::Control {
-    let kind = match control {
-        ControlMessage::SessionState(serialized) => Kind::SessionState(proto::SessionState { serialized }),
-        ControlMessage::IdleState(processed) => Kind::Idle(processed),
-        ControlMessage::Leave => Kind::Leave(proto::Empty {}),
-        ControlMessage::MoveTo(node) => Kind::MoveTo(node.0),
-        ControlMessage::Keepalive(requested) => Kind::Keepalive(encode_keepalive(numbers(requested))),
-    };
-    proto::Control { kind: Some(kind) }
-}
-
-pub(super) fn decode_control(control: proto::Control) -> Option<ControlMessage> {
-    Some(match control.kind? {
-        Kind::SessionState(state) => ControlMessage::SessionState(state.serialized),
-        Kind::Idle(processed) => ControlMessage::IdleState(processed),
-        Kind::Leave(_) => ControlMessage::Leave,
-        Kind::MoveTo(node) => ControlMessage::MoveTo(NodeId(node)),
-        Kind::Keepalive(requested) => ControlMessage::Keepalive(keepalive(decode_keepalive(requested))),
-    })
+pub(super) fn decode_keepalive(
+    proto::Keepalive { idle, interval, count, user_timeout }: proto::Keepalive,
+) -> Keepalive {
+    Keepalive { idle, interval, count, user_timeout }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use cluster::net::Encoding::Protobuf;
-    use serde_json::{Value, json};
+    use proto::rule::{Name, Network};
     use std::io::ErrorKind;
 
-    fn rule(kind: &str, means: &str, method: &str, client_cert: Option<&str>) -> Value {
-        json!({
-            "line": 3, "kind": kind, "databases": [{"text": "d", "means": means}], "roles": [{"text": "r", "means": "All"}],
-            "network": {"address": "10.0.0.0", "mask": "255.0.0.0"}, "method": method, "client_cert": client_cert,
-        })
+    /// Takes the numbers of the enums in `proxy.proto`.
+    fn rule(connection: i32, means: i32, method: i32, client_cert: i32) -> proto::Rule {
+        let names = |text: &str| vec![Name { text: text.to_owned(), means }];
+        let network = Some(Network { address: "10.0.0.0".into(), mask: "255.0.0.0".into() });
+        let (databases, roles) = (names("d"), names("r"));
+        proto::Rule {
+            line: 3,
+            connection,
+            databases,
+            roles,
+            network,
+            method,
+            client_cert,
+            ..Default::default()
+        }
     }
 
-    fn handshake(peer: Value, rules: Value, want: Value) -> Value {
-        let origin = json!({
-            "peer": peer, "own": "[::1]:5432", "is_tls": true, "certificate_hash": [1, 2], "keepalive": [1, 2, 3, -4],
-            "client_name": "", "uid": 0, "system_user": "root", "rules": rules,
-        });
-        json!({"origin": origin, "want": want, "cancels": [{"pid": 7, "secret": [1, 2, 3, 4]}], "term": 9})
+    fn handshake(peer: Option<&str>, rules: Option<Vec<proto::Rule>>, want: Want) -> proto::Handshake {
+        let origin = proto::Origin {
+            peer: peer.map(str::to_owned),
+            own: Some("[::1]:5432".into()),
+            is_tls: true,
+            certificate_hash: Some(vec![1, 2].into()),
+            keepalive: Some(proto::Keepalive { idle: 1, interval: 2, count: 3, user_timeout: -4 }),
+            client_name: Some(String::new()),
+            uid: Some(0),
+            system_user: Some("root".into()),
+            rules: rules.map(|rules| proto::Rules { rules }),
+        };
+        let (origin, want, cancels) =
+            (Some(origin), Some(want), vec![proto::CancelKey { pid: 7, secret: 1234 }]);
+        proto::Handshake { origin, want, cancels, term: Some(9), relay: Some(2), is_directed: true }
     }
 
     #[tokio::test]
     async fn a_handshake_reads_back_and_a_cut_one_is_refused() {
-        let rules = json!([
-            rule("Local", "Itself", "Trust", None),
-            rule("Host", "All", "Reject", None),
-            rule("HostSsl", "SameUser", "Scram", Some("VerifyCa")),
-            rule("HostSsl", "SameRole", "Cert", Some("VerifyFull")),
-            rule("HostNoSsl", "Members", "Md5", None),
-            rule("Local", "Replication", "Peer", None),
-        ]);
-        let start = |unknown: Value| json!({"Start": {"user": "u", "database": "d", "settings": [["a", "b"]], "unknown_options": unknown}});
+        let rules = (0..9).map(|n| rule(n % 4 + 1, n % 6 + 1, n + 1, n % 3)).collect();
+        let start = |unknown_options| {
+            let settings = vec![("a".to_owned(), "b".to_owned())];
+            Want::Start(encode_startup(Startup {
+                user: "u".into(),
+                database: "d".into(),
+                settings,
+                unknown_options,
+            }))
+        };
         for sent in [
-            handshake(json!({"Tcp": "10.0.0.1:5"}), rules, start(json!(["_pq_.x"]))),
+            handshake(Some("10.0.0.1:5"), Some(rules), start(Some(vec!["_pq_.x".into()]))),
             // No rule that matches is not the same as no rules file.
-            handshake(json!("Local"), json!([]), start(json!([]))),
-            handshake(json!("Local"), Value::Null, start(Value::Null)),
-            handshake(json!("Local"), Value::Null, json!({"Resume": "{}"})),
-            handshake(json!("Local"), Value::Null, json!({"Cancel": {"pid": -1, "secret": [9, 8, 7, 6]}})),
+            handshake(None, Some(vec![]), start(Some(vec![]))),
+            handshake(None, None, start(None)),
+            handshake(None, None, Want::Resume("{}".into())),
+            handshake(None, None, Want::Cancel(proto::CancelKey { pid: -1, secret: 9876 })),
         ] {
-            let (handshake, mut bytes) = (serde_json::from_value::<Handshake>(sent.clone()).unwrap(), vec![]);
-            handshake.write(Protobuf, &mut bytes).await.unwrap();
-            let read = Handshake::read(Protobuf, &mut &bytes[..]).await.unwrap();
-            assert_eq!(serde_json::to_value(read).unwrap(), sent);
+            let mut bytes = vec![];
+            decode_handshake(sent.clone()).unwrap().write(&mut bytes).await.unwrap();
+            assert_eq!(encode_handshake(&Handshake::read(&mut &bytes[..]).await.unwrap()), sent);
             for cut in 0..bytes.len() {
-                assert!(Handshake::read(Protobuf, &mut &bytes[..cut]).await.is_err());
+                assert!(Handshake::read(&mut &bytes[..cut]).await.is_err());
             }
         }
-        let too_long = Handshake::read(Protobuf, &mut &b"\x7f\0\0\0"[..]).await;
+        let too_long = Handshake::read(&mut &b"\x7f\0\0\0"[..]).await;
         assert_eq!(too_long.err().map(|error| error.kind()), Some(ErrorKind::InvalidData));
     }
 
     #[test]
     fn a_rule_with_anything_unknown_refuses_the_handshake() {
-        let sent =
-            handshake(json!("Local"), json!([rule("Host", "All", "Scram", None)]), json!({"Resume": ""}));
-        let sent = encode_handshake(&serde_json::from_value(sent).unwrap());
-        assert!(decode_handshake(sent.clone()).is_some());
-        let changes: [fn(&mut proto::Rule); 6] = [
-            |rule| rule.method = 0,
-            |rule| rule.method = 99,
-            |rule| rule.connection = 99,
-            |rule| rule.client_cert = 99,
-            |rule| rule.roles[0].means = 99,
-            |rule| rule.network.as_mut().unwrap().mask.clear(),
-        ];
-        for change in changes {
-            let mut changed = sent.clone();
-            change(&mut changed.origin.as_mut().unwrap().rules.as_mut().unwrap().rules[0]);
-            assert!(decode_handshake(changed).is_none());
-        }
+        let is_taken =
+            |rule| decode_handshake(handshake(None, Some(vec![rule]), Want::Resume(String::new()))).is_some();
+        assert!(is_taken(rule(1, 1, 1, 0)));
+        let no_mask = proto::Rule { network: Some(Network::default()), ..rule(1, 1, 1, 0) };
+        let unknown =
+            [rule(1, 1, 0, 0), rule(1, 1, 99, 0), rule(99, 1, 1, 0), rule(1, 1, 1, 99), rule(1, 99, 1, 0)];
+        assert!(!unknown.into_iter().chain([no_mask]).any(is_taken));
     }
 }

@@ -8,7 +8,6 @@ use super::Role;
 use super::services::{Admission, DRAIN, MetaLeader, Services, until};
 use super::view::{Source, sql_options};
 use crate::spread::{self, MetaLeaderClient};
-use crate::store::{GATEWAY_FEATURES, RANGE_LEADERS, knows_gateways};
 use backup::ShareWriter;
 use bytes::Bytes;
 
@@ -169,8 +168,6 @@ impl Role {
             }
             Leaseholder::Here(_) | Leaseholder::Vacant => return std::future::pending().await,
         };
-        // An older node would take the connection for an error.
-        self.node.cluster.members().get(leader)?.profile.knows.iter().find(|name| *name == RANGE_LEADERS)?;
         let channel = net.rpc_channel(leader, term, Handle::current()).await;
         channel
             .inspect_err(|error| tracing::debug!(%error, "no channel to the meta leader"))
@@ -184,8 +181,7 @@ impl Role {
         let directives = Directives { role: self.clone(), meta_leader: (channel.peer(), term), order };
         channel.serve(Service::Server, Arc::new(directives));
         if let Some(following) = self.following().filter(|_| !self.is_own(channel)) {
-            let features = crate::backups::features_of(&self.node.store);
-            let writer = ShareWriter::new(self.node.cluster.clone(), following.replica.clone(), features);
+            let writer = ShareWriter::new(self.node.cluster.clone(), following.replica.clone());
             channel.serve(Service::Backup, Arc::new(writer));
         }
         let (mut heard, mut leaseholder) = (orders.clone(), self.node.cluster.leaseholder());
@@ -252,13 +248,12 @@ impl Role {
     /// `false`: the process is to end.
     async fn await_order_to_join(&self, channel: &Channel, orders: &watch::Receiver<Order>) -> bool {
         let mut directives = orders.clone();
-        // An older meta leader has another transaction protocol, and runs all sessions itself.
-        let has_protocol = || {
+        // A meta leader of the previous release may still have data that this one has to migrate first.
+        let is_current = || {
             let leader = self.node.cluster.members().get(channel.peer());
-            leader.is_some_and(|leader| knows_gateways(&leader.profile.knows))
+            leader.is_some_and(|leader| leader.profile.format() >= cluster::Format::CURRENT)
         };
-        while !(*orders.borrow() == Order::Join && has_protocol() && self.is_available() && self.is_healthy())
-        {
+        while !(*orders.borrow() == Order::Join && is_current() && self.is_available() && self.is_healthy()) {
             tokio::select! {
                 Ok(()) = directives.changed() => {}
                 () = self.closes() => return false,
@@ -268,7 +263,6 @@ impl Role {
     }
 
     async fn join(self: &Arc<Role>, channel: &Arc<Channel>, term: Term) -> Result<Epoch, String> {
-        GATEWAY_FEATURES.iter().try_for_each(|name| self.node.store.name(name)).map_err(|e| e.to_string())?;
         let gateway = self.node.cluster.gateway(term);
         let mut joining = Joining(Some(gateway.clone()));
         let db = TxnDb::join(gateway, channel.clone(), self.dial(term)?, self.node.budget.txn.clone()).await;

@@ -29,7 +29,7 @@ pub(super) async fn start(role: &Arc<Role>, leader: Leader) -> Result<Arc<Servic
     let db = tokio::task::spawn_blocking(move || TxnDb::new(own, limits)).await.map_err(|e| e.to_string())?;
     let db = db.map_err(|e| format!("transactions: {e}"))?;
     role.channels.send_replace(Channels::Starting(db.clone()));
-    let backups = LeaderBackups::open(&db, &role.node.store, &config.data_dir).await;
+    let backups = LeaderBackups::open(&db, &config.data_dir).await;
     let backups = backups.map_err(|e| format!("backups: {e}"))?;
     let sessions = role.new_sessions();
     if leader.has_network() {

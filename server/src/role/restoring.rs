@@ -5,7 +5,7 @@
 //! 3. Load the rows. Each is written once to each replica of its range, and to no other node.
 
 use super::Role;
-use crate::backups::{dropped_spans, features_of};
+use crate::backups::dropped_spans;
 use crate::spread::{Balancer, SPREAD_RANGE_BYTES};
 use backup::{PendingRestore, Repository, Source, Work};
 use cluster::placement::Condition;
@@ -101,7 +101,6 @@ impl Restoring<'_> {
             let sample =
                 self.read(&pending, move |pending, work, source| pending.sample(work, source, step)).await?;
             if self.balancer.wants_placement(&placements) {
-                self.balancer.allow_placement().await?;
                 split_by_sample(self.db, &catalogs, &sample.keys, KEYS_PER_RANGE).await?;
                 self.place(&mut placements, &sample.keys, step).await?;
             }
@@ -134,10 +133,10 @@ impl Restoring<'_> {
         pending: &PendingRestore,
         read: impl FnOnce(PendingRestore, &Work, Source<'_>) -> backup::Result<T> + Send + 'static,
     ) -> backup::Result<T> {
-        let (pending, features) = (pending.clone(), features_of(&self.role.node.store));
+        let pending = pending.clone();
         let scratch = self.role.config.data_dir.clone();
         Work::run(move |work| {
-            let repository = Repository::open(work, &pending.place, features)?;
+            let repository = Repository::open(work, &pending.place)?;
             read(pending, work, Source { repository, dropped_spans: dropped_spans(), scratch: &scratch })
         })
         .await

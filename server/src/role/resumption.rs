@@ -79,14 +79,13 @@ impl Resumption {
         }))
     }
 
-    /// The error says why the session may not resume. `lease` is the one that made its serialized state; older versions do not
-    /// name it.
-    pub(crate) fn check(&self, pid: i32, lease: Option<LeaseStart>) -> Result<(), &'static str> {
+    /// The error says why the session may not resume. `lease` is the one that made its serialized state.
+    pub(crate) fn check(&self, pid: i32, lease: LeaseStart) -> Result<(), &'static str> {
         let record = self.record.borrow();
         if record.revoked.contains(&pid) {
             return Err("The leader ended the session while its node was unreachable.");
         }
-        if lease.map_or(record.horizon == self.start, |lease| lease < record.horizon) {
+        if lease < record.horizon {
             return Err("The session's node did not reach the new leader in time.");
         }
         Ok(())

@@ -177,11 +177,7 @@ impl Services {
     }
 
     /// Why a session may not resume, if so: see `resumption`.
-    pub(crate) async fn refusal(
-        &self,
-        pid: i32,
-        lease: Option<LeaseStart>,
-    ) -> Result<Option<String>, Closed> {
+    pub(crate) async fn refusal(&self, pid: i32, lease: LeaseStart) -> Result<Option<String>, Closed> {
         match &self.meta_leader {
             MetaLeader::Here(leader) => Ok(leader.resumption.check(pid, lease).err().map(str::to_owned)),
             MetaLeader::Remote(client) => client.refusal(pid, lease).await,

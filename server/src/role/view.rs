@@ -1,16 +1,15 @@
-//! The cluster as SQL sees it: rows for its views, followers for its reads, and the feature gate.
+//! The cluster as SQL sees it: rows for its views, and followers for its reads.
 
 use crate::history::History;
 use crate::spread::{Balancer, MetaLeaderClient};
 use crate::store::Store;
 use cluster::descriptor::Role;
 use cluster::members::MemberState;
-use cluster::net::{FeatureGateError, LostRange, Net, Rejection, Status};
+use cluster::net::{LostRange, Net, Rejection, Status};
 use cluster::proto::history::{Page, Request};
 use cluster::{NodeId, NodeStatus, Route, SpanSet};
 use futures::future::BoxFuture;
 use futures::{FutureExt, TryFutureExt};
-use sql::catalog::{Feature, Requirements};
 use sql::node::SqlOptions;
 use sql::shared::{Cluster, NodeRole, NodeRow, RangeRow, Recorder, Stream};
 use sql::{SqlError, SqlState};
@@ -54,7 +53,6 @@ pub(super) fn sql_options(role: &super::Role, source: Source) -> SqlOptions {
         columnar_builds: role.columnar_builds.clone(),
         limit_bytes: node.budget.all,
         release_memory: crate::allocator::release_free_pages,
-        requirements: view.clone(),
         cluster: view,
         backups: None,
         tasks: role.tasks.clone().map(|tasks| tasks as _),
@@ -136,13 +134,11 @@ impl Cluster for View {
     }
 
     fn log_position(&self) -> u64 {
-        let position = match &self.source {
-            Source::MetaLeader(balancer) => Some(balancer.log_position()),
-            Source::Gateway(client) => client.status().log_position,
-            Source::Replica => None,
-        };
-        // An older meta leader keeps no position, and shows this sum itself.
-        position.unwrap_or_else(|| self.ranges().iter().map(|range| range.applied_index).sum())
+        match &self.source {
+            Source::MetaLeader(balancer) => balancer.log_position(),
+            Source::Gateway(client) => client.status().log_position(),
+            Source::Replica => 0,
+        }
     }
 
     fn log_files(&self) -> std::io::Result<Vec<(String, std::fs::Metadata)>> {
@@ -278,30 +274,6 @@ fn node_row(status: NodeStatus) -> NodeRow {
         is_gateway: false,
         led_ranges: 0,
         sessions: 0,
-    }
-}
-
-impl Requirements for View {
-    /// In the middle of an upgrade nothing is written that a node could not read when it comes to lead.
-    fn require(&self, feature: &'static Feature) -> storage::Result<()> {
-        if let Source::Gateway(client) = &self.source {
-            if !self.cluster.members().features().contains(feature.name) {
-                client.require(feature)?;
-            }
-            return self.store.require(feature);
-        }
-        match (&self.net, self.cluster.leader()) {
-            (Some(net), Some(leader)) => net.require(&leader, feature.name).map_err(|error| match error {
-                FeatureGateError::Unknown(node) => {
-                    storage::Error::NewerThanNode { feature: feature.name, node: node.0 }
-                }
-                FeatureGateError::Propose(error) => storage::Error::Engine(error.to_string()),
-            })?,
-            // A session that has outlived its lease commits nothing.
-            (Some(_), None) if !self.cluster.members().features().contains(feature.name) => return Ok(()),
-            _ => {}
-        }
-        self.store.require(feature)
     }
 }
 

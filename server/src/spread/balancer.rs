@@ -5,7 +5,6 @@ use super::placement::PolicyCache;
 use super::settings::settings;
 use super::{CpuMeter, Directory};
 use crate::role::{Role, node_rows, until};
-use crate::store::{GATEWAY_FEATURES, RANGE_SPILLS, Store, knows_gateways};
 use cluster::keys::{FIRST_DATA, META};
 use cluster::net::Net;
 use cluster::placement::Replicas;
@@ -13,9 +12,8 @@ use cluster::placement::leaders::{Action, Candidates, Decision, NodeLoad, Pictur
 use cluster::proto::server::{Directive, Gateway, Report, Status, directive::Order};
 use cluster::rpc::{Channel, Service};
 use cluster::{Leader, NodeId};
-use futures::{FutureExt, StreamExt};
+use futures::StreamExt;
 use parking_lot::Mutex;
-use sql::catalog::{SPAN_MOVES, SPAN_SETS};
 use sql::node::SqlNode;
 use sql::shared::{NodeRole, NodeRow, Sessions};
 use sql::{SqlError, SqlState, commit_mark};
@@ -59,7 +57,6 @@ pub(crate) struct Balancer {
     db: Arc<TxnDb>,
     sessions: Weak<Sessions>,
     net: Option<Arc<Net>>,
-    store: Arc<Store>,
     directory: Arc<Directory>,
     cpu: Arc<CpuMeter>,
     began: Instant,
@@ -88,7 +85,6 @@ impl Balancer {
             db,
             sessions: Arc::downgrade(sessions),
             net: role.node.net.clone(),
-            store: role.node.store.clone(),
             directory: role.directory.clone(),
             cpu: role.cpu.clone(),
             began: Instant::now(),
@@ -103,17 +99,14 @@ impl Balancer {
             stopped: CancellationToken::new(),
         });
         let weak = Arc::downgrade(&balancer);
-        balancer.db.spill_into_ranges_if(move || Balancer::wants_range_spills(weak.clone()).boxed());
+        balancer.db.spill_into_ranges_if(move || weak.upgrade().is_some_and(|it| it.is_sharded()));
         balancer
     }
 
-    /// Where all nodes store all rows, they may as well store the spill areas, and the cluster stays open to older nodes.
-    async fn wants_range_spills(balancer: Weak<Balancer>) -> bool {
-        let Some(balancer) = balancer.upgrade().filter(|it| it.net.is_some()) else { return false };
-        let is_sharded =
-            balancer.db.ranges().has_placed() || super::placement::has_spare_nodes(&balancer.leader);
-        let warn = |error: &String| tracing::warn!(error, "all nodes store the rows of a large transaction");
-        is_sharded && balancer.require(RANGE_SPILLS).await.inspect_err(warn).is_ok()
+    /// Whether the nodes store different rows, or soon will.
+    fn is_sharded(&self) -> bool {
+        self.net.is_some()
+            && (self.db.ranges().has_placed() || super::placement::has_spare_nodes(&self.leader))
     }
 
     /// Ranges split when they have grown beyond `range_size` bytes.
@@ -216,11 +209,7 @@ impl Balancer {
                 .iter()
                 .find(|it| it.id == node)
                 .ok_or_else(|| missing("node", node.0))?;
-            // Version 0.2.0 has moved the leaders of such ranges, so a script may ask for that. The session warns.
-            if range > FIRST_DATA && known.stays_global() {
-                return Ok(());
-            }
-            self.check_move(range, node).await?;
+            self.check_move(range, node)?;
         }
         let mut planner = self.planner.lock().await;
         let deadline = Instant::now() + MOVE_TIMEOUT;
@@ -241,7 +230,7 @@ impl Balancer {
     }
 
     /// Refuses at once what no gateway could change.
-    async fn check_move(&self, range: RangeId, node: NodeId) -> sql::Result<()> {
+    fn check_move(&self, range: RangeId, node: NodeId) -> sql::Result<()> {
         let refuse = |reason: &str| cannot_move(range, node, reason);
         let sql = self.sql.lock().upgrade();
         if self.leader.ranges().get(range).is_some_and(|it| it.stays_global()) {
@@ -257,7 +246,7 @@ impl Balancer {
         if !is_voter || is_draining || !self.leader.followers().get(&node).is_some_and(|it| it.is_sound()) {
             return Err(refuse("the node is not a healthy voter"));
         }
-        self.allow_gateways().await.map_err(|error| refuse(&error))
+        Ok(())
     }
 
     /// Sends directives to one follower and keeps its reports, until the channel closes.
@@ -387,7 +376,7 @@ impl Balancer {
             let mut planner = self.planner.lock().await;
             let plan = planner.plan(&self.picture(&sql), || self.sampled_commits());
             plan.decisions.into_iter().for_each(|decision| self.record(decision));
-            self.set_wants_gateways(plan.wants_gateways && self.allow_gateways().await.is_ok());
+            self.set_wants_gateways(plan.wants_gateways);
             let moves = futures::stream::iter(
                 plan.moves.into_iter().filter(|_| !self.is_stepping_down.load(Relaxed)),
             );
@@ -433,14 +422,11 @@ impl Balancer {
         }
         let ranges = self.leader.ranges().all().into_values();
         let ranges = ranges.filter(|it| it.range == FIRST_DATA || !it.stays_global()).map(|it| it.range);
-        let is_older =
-            |it: &cluster::members::Member| it.id != meta_leader && !knows_gateways(&it.profile.knows);
         Picture {
             now: self.began.elapsed(),
             settings: settings(sql),
             commit_rate: self.db.commit_rate(),
             meta_leader,
-            older_member: self.leader.members().present().into_iter().find(is_older).map(|member| member.id),
             nodes,
             candidates,
             leaders: ranges
@@ -456,40 +442,9 @@ impl Balancer {
         commit_mark::samples_without_marks(&self.db).into_iter().map(written).collect()
     }
 
-    async fn allow_gateways(&self) -> Result<(), String> {
-        for feature in GATEWAY_FEATURES {
-            self.require(feature).await?;
-        }
-        Ok(())
-    }
-
-    /// From now on the cluster rejects older nodes.
-    pub(super) async fn require(&self, feature: &'static str) -> Result<(), String> {
-        let (net, leader, store) = (self.net.clone(), self.leader.clone(), self.store.clone());
-        let is_known = net.is_none() || leader.members().features().contains(feature);
-        if is_known && store.features().iter().any(|it| it == feature) {
-            return Ok(());
-        }
-        let require = move || {
-            let required = net.map_or(Ok(()), |net| net.require(&leader, feature));
-            required.map_err(|error| format!("it needs the feature {feature}, and {error}"))?;
-            store.name(feature).map_err(|error| error.to_string())
-        };
-        tokio::task::spawn_blocking(require).await.map_err(|error| error.to_string())?
-    }
-
     fn record(&self, Decision { action, reason }: Decision) {
         self.decisions[action as usize].fetch_add(1, Relaxed);
         tracing::info!(action = action.name(), reason, "the balancer has decided");
-    }
-
-    async fn move_log_shards(&self) -> Result<(), String> {
-        if self.db.lacks_log_shards() {
-            self.require(SPAN_SETS.name).await?;
-            self.require(SPAN_MOVES.name).await?;
-            self.db.move_log_shards().await.map_err(|error| error.to_string())?;
-        }
-        Ok(())
     }
 
     async fn align(self: Arc<Self>, sql: Arc<SqlNode>) {
@@ -499,7 +454,9 @@ impl Balancer {
             if let Err(error) = commit_mark::assign_slots(&sql).await {
                 tracing::debug!(%error, "a range has not got its slot for commit marks yet");
             }
-            if let Err(error) = self.move_log_shards().await {
+            if self.db.lacks_log_shards()
+                && let Err(error) = self.db.move_log_shards().await
+            {
                 tracing::debug!(%error, "a range has not got its shard of the change log yet");
             }
             let catalog = Ts(sql.catalog.last_published());

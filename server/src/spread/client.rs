@@ -2,12 +2,10 @@
 
 use crate::role::LeaseStart;
 use cluster::proto::server::request::Kind;
-use cluster::proto::server::required::Refusal;
-use cluster::proto::server::{self as proto, Empty, Outcome, Request, Required, Resumable, Status};
+use cluster::proto::server::{self as proto, Empty, Outcome, Request, Resumable, Status};
 use cluster::rpc::{Closed, Service};
 use cluster::{NodeId, Route, SpanSet};
 use futures::FutureExt;
-use sql::catalog::Feature;
 use sql::shared::peers::block_on;
 use sql::shared::{NodeRole, NodeRow};
 use sql::{SqlError, SqlState};
@@ -37,12 +35,8 @@ impl MetaLeaderClient {
         Ok(LeaseStart(self.call::<proto::LeaseStart>(Kind::LeaseStart(Empty {})).await?.ts))
     }
 
-    pub(crate) async fn refusal(
-        &self,
-        pid: i32,
-        lease: Option<LeaseStart>,
-    ) -> Result<Option<String>, Closed> {
-        let resume = proto::Resume { pid, lease_start: lease.map(|start| start.0) };
+    pub(crate) async fn refusal(&self, pid: i32, lease: LeaseStart) -> Result<Option<String>, Closed> {
+        let resume = proto::Resume { pid, lease_start: Some(lease.0) };
         Ok(self.call::<Resumable>(Kind::Resume(resume)).await?.refusal)
     }
 
@@ -61,18 +55,6 @@ impl MetaLeaderClient {
     /// Blocks for a round trip.
     pub(crate) fn nodes(&self) -> Vec<NodeRow> {
         self.status().nodes.into_iter().map(decode_node).collect()
-    }
-
-    /// Blocks for a commit.
-    pub(crate) fn require(&self, feature: &'static Feature) -> storage::Result<()> {
-        let required = block_on(self.call::<Required>(Kind::Require(feature.name.to_owned())));
-        match required.map_err(|closed| storage::Error::Engine(closed.to_string()))?.refusal {
-            None => Ok(()),
-            Some(Refusal::OlderNode(node)) => {
-                Err(storage::Error::NewerThanNode { feature: feature.name, node })
-            }
-            Some(Refusal::Error(error)) => Err(storage::Error::Engine(error)),
-        }
     }
 
     pub(crate) async fn move_leader(&self, range: RangeId, node: NodeId) -> sql::Result<()> {

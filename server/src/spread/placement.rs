@@ -4,11 +4,10 @@ use super::Balancer;
 use cluster::health::{Availability, RangeHealth};
 use cluster::keys::{FIRST_DATA, user_tables};
 use cluster::net::RangeNote;
-use cluster::placement::{DEFAULT_REPLICAS, PARTIAL_REPLICAS, Policy};
+use cluster::placement::{DEFAULT_REPLICAS, Policy};
 use cluster::proto::server::status::Placed;
 use cluster::{Leader, SpanSet};
 use parking_lot::Mutex;
-use sql::catalog::{SPAN_MOVES, SPAN_SETS};
 use sql::node::{SqlNode, live_storage};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -62,8 +61,7 @@ impl Balancer {
                 next_round = Instant::now();
             }
             if next_round <= Instant::now() {
-                let is_busy =
-                    self.is_placing(&sql, &placements).await && self.round(&sql.db, &placements).await;
+                let is_busy = self.is_placing(&sql, &placements) && self.round(&sql.db, &placements).await;
                 next_round =
                     Instant::now() + if is_busy { Duration::ZERO } else { self.scaled(IDLE_INTERVAL) };
             }
@@ -72,26 +70,18 @@ impl Balancer {
     }
 
     /// A database that has one range and no policy stays on all nodes.
-    async fn is_placing(&self, sql: &SqlNode, placements: &Placements) -> bool {
+    fn is_placing(&self, sql: &SqlNode, placements: &Placements) -> bool {
         let (leader, ranges) = (self.leader(), sql.db.ranges());
         let is_split = || ranges.overlapping(&user_tables()).iter().any(|range| range.range != FIRST_DATA);
-        let is_due = ranges.has_placed()
+        ranges.has_placed()
             || leader.members().present().len() > 1 && !placements.policies.is_empty()
             || sql.db.storage_reservations() > 0
-            || (has_spare_nodes(leader) || self.wants_other_leaders()) && is_split();
-        is_due && self.allow_placement().await.is_ok()
+            || (has_spare_nodes(leader) || self.wants_other_leaders()) && is_split()
     }
 
     /// Whether the nodes are to store different rows, once the tables have split.
     pub(crate) fn wants_placement(&self, placements: &Placements) -> bool {
         has_spare_nodes(self.leader()) || !placements.policies.is_empty()
-    }
-
-    /// Fails if a member has an older version.
-    pub(crate) async fn allow_placement(&self) -> Result<(), String> {
-        self.require(SPAN_SETS.name).await?;
-        self.require(SPAN_MOVES.name).await?;
-        self.require(PARTIAL_REPLICAS).await
     }
 
     async fn round(&self, db: &Arc<TxnDb>, placements: &Placements) -> bool {

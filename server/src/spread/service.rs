@@ -4,14 +4,12 @@ use super::Balancer;
 use crate::role::{LeaseStart, Services};
 use bytes::Bytes;
 use cluster::proto::server::request::Kind;
-use cluster::proto::server::required::Refusal;
 use cluster::proto::server::{self as proto, Outcome, Request, Required, Resumable};
 use cluster::rpc::{Channel, Handler, Service};
 use cluster::{NodeId, Route, SpanSet};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use prost::Message;
-use sql::catalog::FEATURES;
 use sql::shared::NodeRow;
 use std::sync::Arc;
 use storage::engine::{RangeId, Span};
@@ -55,7 +53,7 @@ async fn respond(services: &Services, body: Bytes) -> Option<Vec<u8>> {
     Some(match super::decode::<Request>(body)?.kind? {
         Kind::LeaseStart(_) => proto::LeaseStart { ts: services.lease_start().0 }.encode_to_vec(),
         Kind::Resume(resume) => {
-            let refusal = leader.resumption.check(resume.pid, resume.lease_start.map(LeaseStart)).err();
+            let refusal = leader.resumption.check(resume.pid, LeaseStart(resume.lease_start?)).err();
             Resumable { refusal: refusal.map(str::to_owned) }.encode_to_vec()
         }
         Kind::Revoke(pid) => {
@@ -63,9 +61,8 @@ async fn respond(services: &Services, body: Bytes) -> Option<Vec<u8>> {
             vec![]
         }
         Kind::Status(_) => leader.balancer.status().encode_to_vec(),
-        Kind::Require(feature) => {
-            Required { refusal: require(services, &feature).await.err() }.encode_to_vec()
-        }
+        // Only a gateway of the previous release asks, and every member reads what that writes.
+        Kind::Require(_) => Required::default().encode_to_vec(),
         Kind::MoveLeader(it) => {
             let moved = leader.balancer.move_leader(RangeId(it.range), NodeId(it.node)).await;
             outcome(moved.map(|()| Outcome::default()))
@@ -73,18 +70,6 @@ async fn respond(services: &Services, body: Bytes) -> Option<Vec<u8>> {
         Kind::MoveSpans(it) => outcome(move_spans(services, &leader.balancer, it).await),
         Kind::Split(it) => outcome(split(services, &leader.balancer, it).await),
     })
-}
-
-async fn require(services: &Services, name: &str) -> Result<(), Refusal> {
-    let feature = FEATURES.iter().find(|feature| feature.name == name);
-    let feature = feature.ok_or(Refusal::OlderNode(services.node.0))?;
-    let requirements = services.sql.options.requirements.clone();
-    match tokio::task::spawn_blocking(move || requirements.require(feature)).await {
-        Ok(Ok(())) => Ok(()),
-        Ok(Err(storage::Error::NewerThanNode { node, .. })) => Err(Refusal::OlderNode(node)),
-        Ok(Err(error)) => Err(Refusal::Error(error.to_string())),
-        Err(error) => Err(Refusal::Error(error.to_string())),
-    }
 }
 
 async fn split(services: &Services, balancer: &Balancer, split: proto::Split) -> sql::Result<Outcome> {

@@ -12,7 +12,6 @@ mod history;
 mod log;
 mod members;
 mod nodes;
-mod older;
 mod placement;
 mod prepared;
 mod remote_rows;

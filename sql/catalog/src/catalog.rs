@@ -4,7 +4,7 @@
 //! - `CatalogSnapshot`: an immutable, versioned view of all descriptors of one database; a
 //!   transaction with DDL of its own works on a private copy, a `TxnCatalog`. `update` changes one.
 //! - `rows`: types whose values are rows; `partition_tree`: partition trees; `inherited`: what children inherit; `collations`, `text_search`.
-//! - `unmigrated`: partitioned tables as older builds have left them.
+//! - `migrate`: the forms that older releases have stored.
 //! - `keys`: types that keys can have. `table_group`: tables that split together. `sequences`, `sagas`.
 //! - `tablespaces`: their names; `placement`: the policies that they give to storage.
 //! - `expressions`: where expressions are stored; `bindings` and `stored_text`: how they refer to objects.
@@ -12,7 +12,6 @@
 //! - `references`: foreign keys and indexes across partitions. `naming`: generated names.
 //! - `builtin`: the relations and rows that every database has; `changed_builtins`: what it has changed about them.
 //! - `publications`: the tables that they have, and replica identities.
-//! - `feature`: feature gates of the data directory.
 //! - `store`: the rows of the system tables, and the newest committed snapshot of each database; `history`: older ones.
 //! - `older`: the newest catalog for a transaction that keeps its snapshot; `as_of`: an old schema with the latest privileges and code.
 
@@ -23,18 +22,18 @@ mod changed_builtins;
 mod collations;
 pub mod descriptor;
 mod expressions;
-pub mod feature;
 mod history;
 mod inherited;
 pub mod keys;
+pub mod migrate;
 mod naming;
-mod newer;
 mod not_null;
 mod older;
 mod operator_families;
 mod overlay;
 mod partition_tree;
 pub mod placement;
+mod postgres_18;
 mod publications;
 mod references;
 mod referrers;
@@ -46,7 +45,6 @@ pub mod stored_text;
 mod table_group;
 mod tablespaces;
 mod text_search;
-mod unmigrated;
 mod update;
 
 pub use bindings::{
@@ -60,15 +58,13 @@ pub use builtin::definition::{
 pub use changed_builtins::{PLPGSQL_EXTENSION, PLPGSQL_LANGUAGE};
 pub use descriptor::*;
 pub use expressions::ExpressionOwner;
-pub use feature::{FEATURES, Feature, Requirements};
-pub use feature::{PREPARED_IN_TABLES, PREPARED_SERIALIZABLE, SPAN_MOVES, SPAN_SETS, SYSTEM_SETTINGS};
 pub use keys::key_kind;
 pub use keys::{has_key, has_nested_key, storage_of};
 pub use naming::{MAX_NAME_LENGTH, made_up_names};
-pub use newer::{NEWER_ROLES, is_newer_role};
 pub use not_null::NotNull;
 pub use overlay::{Change, TxnCatalog};
 pub use partition_tree::ColumnMap;
+pub use postgres_18::{NEWER_ROLES, is_newer_role};
 pub use publications::PublishedAs;
 pub use references::KeyOfTable;
 pub use rows::domain_row;

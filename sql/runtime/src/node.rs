@@ -32,9 +32,7 @@ pub use session_memory::{SessionMemory, SessionReservation};
 pub use split::{LoadSplit, NoSplit, split_by_sample};
 
 use crate::resources::{Engine, NodeMemory};
-use sql_catalog::catalog::{
-    CatalogSnapshot, CatalogStore, Change, ROW_COUNTER_BITS, Requirements, SequenceDescriptor,
-};
+use sql_catalog::catalog::{CatalogSnapshot, CatalogStore, Change, ROW_COUNTER_BITS, SequenceDescriptor};
 use sql_catalog::statistics::{StatisticsStore, TableId, TableStatistics};
 use sql_catalog::txn_error;
 use sql_plan::plan::Bodies;
@@ -69,8 +67,6 @@ pub struct SqlOptions {
     pub limit_bytes: usize,
     /// Makes the allocator return its free pages to the system.
     pub release_memory: fn(),
-    /// Where the storage says what its readers must know.
-    pub requirements: Arc<dyn Requirements>,
     pub cluster: Arc<dyn Cluster>,
     pub backups: MaybeBackups,
     /// The `TaskService` of the batch executor, which is a layer above this one. `None`: there are no other nodes.
@@ -124,21 +120,30 @@ impl std::fmt::Debug for SqlNode {
     }
 }
 
+/// Fails with 55000 until the cluster has the current format. `what` names something that the previous release cannot read.
+pub fn require_format(db: &TxnDb, what: &str) -> Result<()> {
+    if db.format() >= cluster::Format::CURRENT {
+        return Ok(());
+    }
+    let message = format!("{what} cannot be used until all nodes are upgraded");
+    Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
+        .with_hint("The view pg_nodes shows the version of each node."))
+}
+
 impl SqlNode {
     /// Reads the catalog; a new data directory gets the built-in objects first.
     pub async fn load(db: Arc<TxnDb>, options: SqlOptions, engine: Engine) -> Result<Arc<SqlNode>> {
-        let load =
-            async || CatalogStore::load(&db.view(db.snapshot_ts()), options.requirements.clone()).await;
+        let load = async || CatalogStore::load(&db.view(db.snapshot_ts())).await;
         let mut catalog = load().await?;
         if catalog.is_empty() {
             bootstrap::create(&db, &options).await?;
             catalog = load().await?;
         }
         let xids = Xids::start(&db).await?;
-        let catalog = Arc::new(catalog.since_last_change(&db).await?);
+        let catalog = Arc::new(catalog.with_history(&db).await?);
         let node = Arc::new(SqlNode {
             statistics: Arc::new(StatisticsStore::load(&db.view(db.snapshot_ts())).await?),
-            prepared: PreparedTransactions::load(&db, &xids, &catalog, &*options.requirements).await?,
+            prepared: PreparedTransactions::load(&db, &xids, &catalog).await?,
             catalog,
             jobs: Arc::new(Jobs::load(&db).await?),
             system: Arc::new(SystemSettings::load(&db).await?),
@@ -170,7 +175,7 @@ impl SqlNode {
     ) -> Result<Arc<SqlNode>> {
         db.refresh().await.map_err(txn_error)?;
         let view = db.view(db.snapshot_ts()).pinned();
-        let catalog = CatalogStore::load(&view, options.requirements.clone()).await?;
+        let catalog = CatalogStore::load(&view).await?;
         let node = Arc::new(SqlNode {
             statistics: Arc::new(StatisticsStore::load(&view).await?),
             catalog: Arc::new(catalog.with_history(db).await?),
@@ -199,7 +204,7 @@ impl SqlNode {
             stats: Arc::default(),
             catalogs: CatalogCache::default(),
             db: db.clone(),
-            catalog: Arc::new(CatalogStore::new(HashMap::new(), Ts::ZERO, options.requirements.clone())),
+            catalog: Arc::new(CatalogStore::new(HashMap::new(), Ts::ZERO)),
             oids: Counter::new("oid", u64::from(Oid::FIRST_USER.0)),
             row_ids: Counter::new("row", 1),
             system_identifier: Default::default(),

@@ -5,7 +5,7 @@
 //! - A commit whose timestamp is below the fence's has latched its mark by then, so the search waits for it and finds it.
 //! - A commit whose timestamp is above fails its validation.
 //!
-//! The key asks for this form by its prefix, which means nothing to an older server. Where no slot is at hand the mark is a global
+//! The key asks for this form by its prefix. Where no slot is at hand the mark is a global
 //! one, so a resolution settles that row first.
 
 use super::{CommitMark, FENCES, MarkKey, SID, key_used, resolve_row, slots};

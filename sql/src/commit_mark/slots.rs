@@ -8,7 +8,6 @@ use super::{GLOBAL_MARKS, SID, local};
 use cluster::Descriptor;
 use cluster::keys::{FIRST_DATA, mark_slot, mark_slot_owner, mark_slots};
 use cluster::placement::DEFAULT_REPLICAS;
-use sql_catalog::catalog::feature::{LOCAL_COMMIT_MARKS, SPAN_MOVES, SPAN_SETS};
 use sql_catalog::txn_error;
 use sql_runtime::node::SqlNode;
 use sql_types::Result;
@@ -21,17 +20,13 @@ use txn::{CommitSample, Span, Transaction, TxnDb};
 const MAX_KEYS: usize = 256;
 
 /// What the key of a transaction's local mark begins with. `None`: the mark has to be a global one.
-pub(super) fn choose(node: &SqlNode, txn: &Transaction) -> Result<Option<Vec<u8>>> {
-    if !is_split(&node.db) {
-        return Ok(None);
+pub(super) fn choose(db: &TxnDb, txn: &Transaction) -> Option<Vec<u8>> {
+    if !is_split(db) {
+        return None;
     }
-    let slot = match txn.has_writes() {
+    match txn.has_writes() {
         true => candidates(txn.written_ranges(MAX_KEYS)).iter().find_map(|range| open_generation(range)),
-        false => led_by_gateway(&node.db),
-    };
-    match slot {
-        Some(slot) if are_known(node)? => Ok(Some(slot)),
-        _ => Ok(None),
+        false => led_by_gateway(db),
     }
 }
 
@@ -69,15 +64,6 @@ fn open_generation(range: &Descriptor) -> Option<Vec<u8>> {
 /// The slot and the generation in the key of a local mark.
 pub(super) fn prefix_of(key: &[u8]) -> Option<&[u8]> {
     key.get(..mark_slot(mark_slot_owner(key)?).lo.len() + size_of::<u32>())
-}
-
-/// Requires the format feature of slots. `false`: a rolling upgrade is under way.
-fn are_known(node: &SqlNode) -> Result<bool> {
-    match node.options.requirements.require(&LOCAL_COMMIT_MARKS) {
-        Ok(()) => Ok(true),
-        Err(storage::Error::NewerThanNode { .. }) => Ok(false),
-        Err(error) => Err(error.into()),
-    }
 }
 
 /// The keys of all slots, cut where their range changes.
@@ -121,11 +107,6 @@ pub async fn assign_slots(node: &SqlNode) -> Result<()> {
             lacking.extend(ranges.first().map(|range| range.range));
         }
     }
-    if lacking.is_empty() || !are_known(node)? {
-        return Ok(());
-    }
-    node.options.requirements.require(&SPAN_SETS)?;
-    node.options.requirements.require(&SPAN_MOVES)?;
     for range in lacking {
         db.move_slot(range, mark_slot(range)).await.map_err(txn_error)?;
     }

@@ -79,12 +79,7 @@ impl Backups for RemoteBackups {
 
     fn list(&self, place: BackupLocation) -> BoxFuture<'_, Result<BackupListing>> {
         Box::pin(async move {
-            let sent = match self.ask::<proto::BackupListing>(Kind::List(put_location(place))).await {
-                Err(error) if error.fields().message == wire::malformed().fields().message => {
-                    return Err(SqlError::not_built("SHOW BACKUPS with a meta leader of an older version"));
-                }
-                answer => answer?,
-            };
+            let sent = self.ask::<proto::BackupListing>(Kind::List(put_location(place))).await?;
             let backup = |listed: proto::BackupListed| -> Result<(Taken, Option<String>)> {
                 Ok((taken(listed.backup.ok_or_else(wire::malformed)?), listed.database))
             };

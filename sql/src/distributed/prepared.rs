@@ -33,9 +33,7 @@ pub(super) async fn prepare(node: Arc<SqlNode>, sent: proto::Prepare) -> Result<
     let txn = node.db.adopt(sent.transaction).map_err(txn_error)?;
     let (info, xid) =
         (info(sent.info.ok_or_else(wire::malformed)?), sent.xid.map(|xid| node.xids.adopt(xid)));
-    // Requiring a feature blocks until other nodes have answered, which takes the channel's thread.
-    tokio::task::yield_now().await;
-    node.prepared.prepare(&node.db, &*node.options.requirements, info, txn, xid).await
+    node.prepared.prepare(&node.db, info, txn, xid).await
 }
 
 pub(super) fn put_finish(gid: &str, ending: Ending, may: Finisher) -> proto::FinishPrepared {

@@ -22,9 +22,7 @@ pub(super) async fn alter(node: Arc<SqlNode>, sent: proto::AlterSystem) -> Resul
         (Some(name), None) => Alteration::Reset(name),
         (None, _) => Alteration::ResetAll,
     };
-    // Requiring a feature blocks until other nodes have answered, which takes the channel's thread.
-    tokio::task::yield_now().await;
-    node.system.alter(node.db.clone(), node.options.requirements.clone(), alteration).await?;
+    node.system.alter(node.db.clone(), alteration).await?;
     wire::tell_gateways(&node.db, ToGateway::Settings(copy(&node))).await;
     Ok(())
 }

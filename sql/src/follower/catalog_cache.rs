@@ -36,7 +36,7 @@ impl FollowerCatalogCache {
         let (version, mut loaded) = (origin.context.catalog, self.0.lock().await);
         if !loaded.catalogs.iter().any(|(known, _)| *known == version) {
             let view = node.db.view(Ts(origin.snapshot.catalog_at));
-            let catalog = CatalogStore::load(&view, Arc::new(())).await?;
+            let catalog = CatalogStore::load(&view).await?;
             is_sound()?;
             if loaded.catalogs.len() == MAX_VERSIONS {
                 loaded.catalogs.pop_front();

@@ -1,6 +1,5 @@
 //! Creates, acquires, advances and drops slots. A rollback undoes none of that.
 
-use sql_catalog::catalog::feature::CHANGE_LOG;
 use sql_catalog::catalog::{Capture, CatalogSnapshot};
 use sql_catalog::txn_error;
 use sql_runtime::capture;
@@ -135,7 +134,6 @@ impl NewSlot {
     ) -> Result<AcquiredSlot> {
         let name = &self.name;
         check_name(name)?;
-        node.options.requirements.require(&CHANGE_LOG)?;
         let duplicate = || {
             SqlError::new(SqlState::DUPLICATE_OBJECT, format!("replication slot \"{name}\" already exists"))
         };

@@ -14,8 +14,7 @@ use super::as_of::Unsealed;
 use super::deferred::DeferredList;
 use super::watch::Watcher;
 
-/// While this parameter is on, no statement ends the block. It lacks the prefix `phantom.`, under which an older node rejects
-/// every name that it does not know.
+/// While this parameter is on, no statement ends the block.
 pub(super) const GUARD: &str = "phantomdb.transaction_guard";
 
 /// A named savepoint and what returns with it.

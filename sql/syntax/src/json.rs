@@ -9,7 +9,6 @@ mod grammar;
 mod marker;
 mod parts;
 
-pub use marker::is_used;
 pub(super) use marker::{is_marker, with_markers};
 
 use super::rewrite::word_at;
@@ -187,16 +186,5 @@ mod tests {
             let tree = expression(text).unwrap();
             assert_eq!(expression(&tree.to_string()).unwrap(), tree, "{text}");
         }
-    }
-
-    #[test]
-    fn finds_the_forms_in_a_definition() {
-        for text in ["a IS NOT JSON", "json_value(a, b)", "json_object()", "json_object(a : b)"] {
-            assert!(super::is_used(text, &[]), "{text}");
-        }
-        for text in ["json(a)", "json_object(value)", "s.json_value(a, b)", "json_value", "'a is json'"] {
-            assert!(!super::is_used(text, &[]), "{text}");
-        }
-        assert!(!super::is_used("json_value(a, b)", &[(0, sql_types::Oid::FIRST_USER)]));
     }
 }

@@ -521,7 +521,7 @@ impl<'a> Lexer<'a> {
     }
 }
 
-pub(super) fn is_plain_number(written: &str) -> bool {
+fn is_plain_number(written: &str) -> bool {
     radix_of(written.as_bytes()).is_none() && !written.contains('_')
 }
 

@@ -8,7 +8,7 @@
 use super::conflict::closing;
 use super::ddl::ColumnHint;
 use super::keywords::{self, KeywordClass};
-use super::lexer::{self, end_of, is_plain_number, offset_of};
+use super::lexer::{self, offset_of};
 use super::rewrite::{keyword, mark, word_at};
 use sql_types::{SqlError, SqlState};
 use sqlparser::ast::ColumnOption;
@@ -16,15 +16,6 @@ use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 use std::ops::Range;
-
-/// Whether a stored text has AT LOCAL or a number in a notation that PostgreSQL 15 lacks. The binder sees neither.
-pub fn is_used(text: &str) -> bool {
-    let tokens = lexer::tokens(text).unwrap_or_default();
-    tokens.iter().enumerate().any(|(at, it)| match (&it.token, offset_of(it.span), end_of(it.span)) {
-        (Token::Number(..), Some(start), Some(end)) => !is_plain_number(&text[start..end]),
-        _ => is_at_local(&tokens, at),
-    })
-}
 
 /// Unless an operand precedes them, the two words are a name and its alias.
 pub(super) fn is_at_local(tokens: &[TokenWithSpan], at: usize) -> bool {

@@ -246,7 +246,6 @@ impl From<storage::Error> for SqlError {
     fn from(error: storage::Error) -> SqlError {
         let code = match &error {
             storage::Error::DiskFull { .. } => SqlState::DISK_FULL,
-            storage::Error::NewerThanNode { .. } => SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
             storage::Error::Corruption { .. } | storage::Error::Malformed { .. } => SqlState::DATA_CORRUPTED,
             _ => SqlState::SYSTEM_ERROR,
         };

@@ -24,7 +24,7 @@ pub(crate) struct Options {
     /// PhantomDB's binary.
     #[arg(long)]
     binary: PathBuf,
-    /// An earlier release's binary, for `upgrade`.
+    /// The previous release's binary, for `upgrade`.
     #[arg(long)]
     older: Option<PathBuf>,
     /// The faults, each on a fresh cluster.

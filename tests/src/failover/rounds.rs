@@ -1,5 +1,6 @@
 //! One outage after the other: a node is struck, writes resume, the node comes back, the cluster is healthy.
 
+use std::path::PathBuf;
 use std::process::ExitStatus;
 use std::time::{Duration, Instant};
 
@@ -54,11 +55,13 @@ impl Stage<'_> {
             let victims = match self.plan.fault {
                 Fault::Kill | Fault::Stop | Fault::Hang => vec![leader],
                 Fault::Follower => vec![if round % 2 == 1 { next } else { self.cluster.next(next) }],
+                // Once all nodes are upgraded, there is no way back.
+                Fault::Upgrade if round < self.plan.rounds => self.cluster.nodes().skip(1).collect(),
                 _ => self.cluster.nodes().collect(),
             };
             for at in victims {
                 if self.plan.fault == Fault::Upgrade {
-                    self.cluster.node(at).binary.clone_from(if round % 2 == 1 {
+                    self.cluster.node(at).binary.clone_from(if round % 2 == 1 || round == self.plan.rounds {
                         &self.plan.newer
                     } else {
                         &older
@@ -68,7 +71,25 @@ impl Stage<'_> {
                 outages.push(outage.map_err(|error| format!("round {round}, node {}: {error}", at + 1))?);
             }
         }
+        if self.plan.fault == Fault::Upgrade {
+            self.check_refused(older)?;
+        }
         Ok(outages)
+    }
+
+    /// The previous release must not open the directory of a node in an upgraded cluster.
+    fn check_refused(&mut self, older: PathBuf) -> Result<(), String> {
+        self.cluster.terminate(0)?;
+        self.cluster.node(0).binary = older;
+        let started = self.cluster.start(0).and_then(|()| self.cluster.wait_ready(0));
+        if !started.as_ref().is_err_and(|error| error.to_string().contains("was written by a newer version"))
+        {
+            return Err(format!("the older binary has not refused its upgraded directory: {started:?}"));
+        }
+        self.cluster.node(0).binary.clone_from(&self.plan.newer);
+        self.cluster.start(0)?;
+        self.cluster.wait_healthy()?;
+        Ok(())
     }
 
     fn outage(&mut self, at: usize) -> Result<Outage, String> {

@@ -68,7 +68,7 @@ impl ChangeList {
 
 impl Transaction {
     /// Appends a change to those that readers of the log get if the transaction commits. All are of one database. It counts as a
-    /// write, also for `spill_if_needed`. Every node must know the format feature `change-log`.
+    /// write, also for `spill_if_needed`.
     ///
     /// `pinned_to` is the key of a row that must not leave its region. The change is then stored in a range of its table, and the
     /// commit waits if that has no shard of the log yet.

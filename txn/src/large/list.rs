@@ -5,7 +5,6 @@ use std::ops::Deref;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::sync::{Arc, OnceLock};
 
-use futures::future::BoxFuture;
 use parking_lot::{Mutex, RwLock};
 use storage::Ts;
 use storage::engine::Span;
@@ -20,7 +19,7 @@ pub(crate) struct LargeTxns {
     /// Bulk locks made so far; locked while one is published (`bulk_locks`).
     pub(super) last_bulk_lock: Mutex<u64>,
     /// See `TxnDb::spill_into_ranges_if`.
-    pub(super) wants_ranges: OnceLock<Box<dyn Fn() -> BoxFuture<'static, bool> + Send + Sync>>,
+    pub(super) wants_ranges: OnceLock<Box<dyn Fn() -> bool + Send + Sync>>,
 }
 
 /// A committed transaction whose spill area stays until this is dropped. A remote read is of no snapshot: otherwise it could miss a

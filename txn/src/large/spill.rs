@@ -74,11 +74,7 @@ pub(crate) async fn spill_area_of(txn: &Transaction) -> Result<Arc<Large>> {
 
 async fn begin(txn: &Transaction) -> Result<Arc<Large>> {
     let (db, list) = (&txn.db, &txn.db.participant.large);
-    let wants_ranges = match list.wants_ranges.get() {
-        _ if db.has_gateways() => true,
-        Some(wants_ranges) => wants_ranges().await,
-        None => false,
-    };
+    let wants_ranges = db.has_gateways() || list.wants_ranges.get().is_some_and(|wanted| wanted());
     let id = db.backend.next_ts()?.0;
     if !wants_ranges {
         let large = Large::new(id, txn.id, txn.tag(), Layout::Global);
@@ -97,11 +93,8 @@ async fn begin(txn: &Transaction) -> Result<Arc<Large>> {
 
 impl TxnDb {
     /// At the meta leader. A transaction that begins to spill while there is no gateway asks `wanted` whether its spill area is to
-    /// lie in the ranges of its rows. That needs the format feature `range-spills`, as gateways do. Otherwise all nodes store it.
-    pub fn spill_into_ranges_if(
-        &self,
-        wanted: impl Fn() -> BoxFuture<'static, bool> + Send + Sync + 'static,
-    ) {
+    /// lie in the ranges of its rows. Otherwise all nodes store it.
+    pub fn spill_into_ranges_if(&self, wanted: impl Fn() -> bool + Send + Sync + 'static) {
         self.participant.large.wants_ranges.get_or_init(|| Box::new(wanted));
     }
 }

@@ -43,7 +43,7 @@ const MODES_AT: u32 = 4;
 /// Which logs and nodes have the entries of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Layout {
-    /// Those of the first range, and so all nodes. Every version reads it, and a node that is alone stages it as files. Only the
+    /// Those of the first range, and so all nodes. A node that is alone stages it as files. Only the
     /// meta leader knows of such a transaction, and so it keeps all ranges meanwhile.
     Global,
     /// Those of each entry's row.

@@ -7,7 +7,7 @@
 //! | record, committed | 2 |
 //! | lock | range of the record · keys that its part wrote |
 //!
-//! A gateway appends its epoch to each of them, which needs the format feature `direct-commits`. The meta leader appends nothing.
+//! A gateway appends its epoch to each of them. The meta leader appends nothing.
 
 use storage::engine::batch::{get_varint, put_varint};
 use storage::engine::{RangeId, Space, WriteBatch};

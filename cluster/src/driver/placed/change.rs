@@ -20,7 +20,7 @@ use crate::{Descriptor, NodeId, ProposeError, Route, Term};
 /// After `NotLeader`, `Behind` or `RangeChanged` the caller looks at the range again, and may repeat it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Change {
-    /// Makes a global range a placed one, with the replicas that it has. Needs the format feature `partial-replicas`.
+    /// Makes a global range a placed one, with the replicas that it has.
     Place,
     /// One step towards these replicas. `CannotDelegate`: a gateway leads the range, and would lose its vote.
     Replicas(Target),

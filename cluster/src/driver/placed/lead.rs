@@ -344,9 +344,8 @@ impl<W> Driver<W> {
                 }
                 _ => None,
             }));
-        if let Some(progress) = self.answer_survey(&survey, served) {
-            self.answer(from, RangeId(0), Fence::of(envelope), Kind::Progress(progress));
-        }
+        let progress = self.answer_survey(&survey, served);
+        self.answer(from, RangeId(0), Fence::of(envelope), Kind::Progress(progress));
     }
 
     pub(in crate::driver) fn is_live_replica(&self, node: NodeId) -> bool {

@@ -47,19 +47,14 @@ impl<W> Driver<W> {
         }
     }
 
-    /// `served` has the ranges that this node serves, each with the index of its fence. A meta leader of an older version gives
-    /// no verdict, and could not read an answer.
-    pub(super) fn answer_survey(&mut self, survey: &Survey, served: Vec<(RangeId, u64)>) -> Option<Progress> {
+    /// `served` has the ranges that this node serves, each with the index of its fence.
+    pub(super) fn answer_survey(&mut self, survey: &Survey, served: Vec<(RangeId, u64)>) -> Progress {
         let (missing, now) = (self.missing_voters(), self.env.mono());
         let (state, has_replicas) = (&mut self.placed.surveys, &self.shared.has_replicas);
         let is_starting = now < *state.first_survey_at.get_or_insert(now) + VERDICT_DELAY;
         match survey.readiness() {
-            Readiness::Unspecified => {
-                has_replicas.store(missing.is_empty(), SeqCst);
-                return None;
-            }
             Readiness::CatchingUp if state.ready_until <= now => has_replicas.store(false, SeqCst),
-            Readiness::CatchingUp => {}
+            Readiness::CatchingUp | Readiness::Unspecified => {}
             verdict @ (Readiness::Ready | Readiness::Undecided) => {
                 state.ready_until = now + READY_FOR;
                 has_replicas.fetch_or(verdict == Readiness::Ready && !is_starting, SeqCst);
@@ -69,7 +64,7 @@ impl<W> Driver<W> {
         let mut progress =
             Progress { survey_nanos: survey.sent_nanos, missing, is_starting, ..Progress::default() };
         self.report_served(served, &mut progress);
-        Some(progress)
+        progress
     }
 
     fn report_served(&mut self, served: Vec<(RangeId, u64)>, progress: &mut Progress) {

@@ -14,15 +14,15 @@ use super::{MemberRequest, Successor};
 use crate::keys::META;
 use crate::net::admin::later;
 use crate::net::request::Reply;
-use crate::net::{Net, Rejection, tls};
-use crate::rotation::{CREDENTIAL_ROTATION, Progress, Rotation, RotationStep};
+use crate::net::{BlockingNode, Net, Rejection, tls};
+use crate::rotation::{Progress, Rotation, RotationStep};
 use crate::{Leader, Node, NodeId};
 
 /// Between two steps, so that handshakes of the earlier one can end; and between two attempts at a step.
 const STEP_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Begins a rotation, or resumes the one that has begun. A request with a token or a generation can be repeated.
-#[derive(Clone, Serialize, Deserialize)]
+#[derive(Clone)]
 pub struct RotationRequest {
     /// `None`: the join token stays.
     pub token: Option<String>,
@@ -44,13 +44,6 @@ pub struct CredentialStatus {
     pub waiting_for: Vec<BlockingNode>,
 }
 
-/// A member that has failed to do the current step.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct BlockingNode {
-    pub node: NodeId,
-    pub reason: String,
-}
-
 pub(in crate::net) async fn run(net: Arc<Net>) {
     while let Ok(leader) = net.node().map(|node| node.leader()) {
         let blocking = match leader {
@@ -59,7 +52,7 @@ pub(in crate::net) async fn run(net: Arc<Net>) {
         };
         let before = std::mem::replace(&mut *net.blocking_rotation.lock(), blocking.clone());
         for BlockingNode { node, reason } in blocking.into_iter().filter(|it| !before.contains(it)) {
-            tracing::warn!(node = node.0, %reason, "the rotation of the credentials waits for a node");
+            tracing::warn!(node, %reason, "the rotation of the credentials waits for a node");
         }
         tokio::time::sleep(STEP_INTERVAL).await;
     }
@@ -115,7 +108,6 @@ impl Net {
         request: RotationRequest,
     ) -> Result<(), Rejection> {
         check_members(leader)?;
-        self.record_feature(leader, CREDENTIAL_ROTATION).await.map_err(later)?;
         let rotation = Rotation { serial: last.serial + 1, ..last };
         self.record_rotation(leader, rotation).await?;
         let (authority, authority_key) = tls::new_authority(self.identity.cluster()).map_err(later)?;
@@ -123,7 +115,7 @@ impl Net {
             Successor { serial: rotation.serial, authority, authority_key, token: request.token, step: None };
         match self.ask_all(&member_ids(leader), MemberRequest::Store(successor)).await.pop() {
             Some(BlockingNode { node, reason }) => {
-                Err(later(format!("node {} has not stored the new credentials: {reason}", node.0)))
+                Err(later(format!("node {node} has not stored the new credentials: {reason}")))
             }
             None => self.record_rotation(leader, rotation.begin(request.until)).await,
         }
@@ -140,7 +132,7 @@ impl Net {
             && self.rotation(leader) == rotation
             && let Err(error) = self.record_rotation(leader, rotation.complete_step()).await
         {
-            return vec![BlockingNode { node: leader.id(), reason: error.to_string() }];
+            return vec![BlockingNode { node: leader.id().0, reason: error.to_string() }];
         }
         blocking
     }
@@ -155,7 +147,7 @@ impl Net {
             true => self.answer_member(request).await,
             false => self.ask_member(node, request).await,
         };
-        reply.err().map(|error| BlockingNode { node, reason: error.to_string() })
+        reply.err().map(|error| BlockingNode { node: node.0, reason: error.to_string() })
     }
 
     fn rotation(&self, node: &Node) -> Rotation {
@@ -196,10 +188,6 @@ fn check_members(leader: &Leader) -> Result<(), Rejection> {
         }
         if status.iter().any(|node| node.id == member.id && node.live == Some(false)) {
             return Err(later(why("is down")));
-        }
-        // A node that has just been upgraded announces that in a moment.
-        if !member.profile.knows.iter().any(|name| name == CREDENTIAL_ROTATION) {
-            return Err(later(why("runs an older version")));
         }
     }
     Ok(())

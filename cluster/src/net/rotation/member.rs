@@ -5,7 +5,6 @@ use std::io;
 use std::time::Duration;
 
 use futures::future::join_all;
-use serde::{Deserialize, Serialize};
 
 use super::Successor;
 use crate::NodeId;
@@ -15,13 +14,13 @@ use crate::net::link::{Purpose, within};
 use crate::net::request::{Reply, Request, send_request, unexpected};
 use crate::net::tls::Credentials;
 use crate::net::{Net, NetError, Rejection};
-use crate::rotation::{CREDENTIAL_ROTATION, RotationStep};
+use crate::rotation::RotationStep;
 
 /// Leaves the leader time to name a silent member before its own caller gives up.
 const MEMBER_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Only members may send it, and it is not passed on.
-#[derive(Clone, Serialize, Deserialize)]
+#[derive(Clone)]
 pub(in crate::net) enum MemberRequest {
     Store(Successor),
     Advance { serial: u64, step: RotationStep },
@@ -65,11 +64,7 @@ impl Net {
         change: impl FnOnce(&mut Credentials) -> io::Result<()> + Send + 'static,
     ) -> Result<(), NetError> {
         let net = self.own.upgrade().ok_or(crate::Error::NotReady)?;
-        let write = move || {
-            // An older version would rewrite `NODE` without the fields that it does not know.
-            net.host.get().map_or(Ok(()), |host| host.name_feature(CREDENTIAL_ROTATION))?;
-            net.identity.change_credentials(change)
-        };
+        let write = move || net.identity.change_credentials(change);
         Ok(tokio::task::spawn_blocking(write).await.map_err(io::Error::other)??)
     }
 

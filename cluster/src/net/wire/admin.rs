@@ -2,11 +2,9 @@
 
 use super::Payload;
 use super::rotation::{self, decode_credentials, decode_optional, encode_credentials};
-use crate::health::FailureTolerance;
 use crate::members::{MemberState, Profile, Start};
-use crate::net::RangeNote;
 use crate::net::link::Welcome;
-use crate::net::request::{LostRange, Reply, Request, Status};
+use crate::net::request::{Reply, Request, Status};
 use crate::net::transfer::Verdict;
 use crate::net::{ClusterId, Rejection};
 use crate::proto::admin::{self as proto, Empty, rejection, reply, request, verdict, welcome};
@@ -126,15 +124,7 @@ impl Payload for Result<Reply, Rejection> {
             Ok(Reply::Done) => reply::Kind::Done(Empty {}),
             Ok(Reply::Status(status)) => reply::Kind::Status(encode_status(status)),
             Ok(Reply::LostRanges { ranges, further }) => {
-                let encode = |it: LostRange| proto::LostRange {
-                    range: it.range,
-                    survivor: it.survivor.map(|node| node.0),
-                    contents: it.contents,
-                };
-                reply::Kind::LostRanges(proto::LostRanges {
-                    ranges: ranges.into_iter().map(encode).collect(),
-                    further,
-                })
+                reply::Kind::LostRanges(proto::LostRanges { ranges, further })
             }
         };
         proto::Reply { kind: Some(kind) }
@@ -155,12 +145,7 @@ impl Payload for Result<Reply, Rejection> {
             reply::Kind::Done(_) => Ok(Reply::Done),
             reply::Kind::Status(status) => Ok(Reply::Status(decode_status(status)?)),
             reply::Kind::LostRanges(proto::LostRanges { ranges, further }) => {
-                let decode = |it: proto::LostRange| LostRange {
-                    range: it.range,
-                    survivor: it.survivor.map(NodeId),
-                    contents: it.contents,
-                };
-                Ok(Reply::LostRanges { ranges: ranges.into_iter().map(decode).collect(), further })
+                Ok(Reply::LostRanges { ranges, further })
             }
         })
     }
@@ -242,19 +227,8 @@ fn encode_status(status: Status) -> proto::Status {
         ranges: status.ranges as u64,
         credentials: status.credentials.map(rotation::encode_status),
         nodes: status.nodes.into_iter().map(encode_node).collect(),
-        failure_tolerance: status.failure_tolerance.map(|it| proto::FailureTolerance {
-            current: it.current,
-            nominal: it.nominal,
-            global: it.global,
-            limited_by: it.limited_by,
-        }),
-        range_notes: Vec::from_iter(
-            status.range_notes.into_iter().map(|RangeNote { range, state, reason }| proto::RangeNote {
-                range,
-                state,
-                reason,
-            }),
-        ),
+        failure_tolerance: status.failure_tolerance,
+        range_notes: status.range_notes,
     }
 }
 
@@ -266,19 +240,8 @@ fn decode_status(status: proto::Status) -> Option<Status> {
         ranges: status.ranges.try_into().ok()?,
         credentials: decode_optional(status.credentials, rotation::decode_status)?,
         nodes: status.nodes.into_iter().map(decode_node).collect::<Option<_>>()?,
-        failure_tolerance: status.failure_tolerance.map(|it| FailureTolerance {
-            current: it.current,
-            nominal: it.nominal,
-            global: it.global,
-            limited_by: it.limited_by,
-        }),
-        range_notes: Vec::from_iter(
-            status.range_notes.into_iter().map(|proto::RangeNote { range, state, reason }| RangeNote {
-                range,
-                state,
-                reason,
-            }),
-        ),
+        failure_tolerance: status.failure_tolerance,
+        range_notes: status.range_notes,
     })
 }
 

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use super::Payload;
 use crate::lease::nanos;
-use crate::limits::ELECTION_TIMEOUT;
 use crate::proto::liveness::{self as proto, message::Kind};
 use crate::transport::{HeartbeatMessage, Trouble};
 use crate::{NodeId, Term};
@@ -64,7 +63,7 @@ impl Payload for HeartbeatMessage {
                 HeartbeatMessage::LeaseAck {
                     term,
                     sent: Duration::from_nanos(sent_nanos),
-                    duration: duration_nanos.map_or(ELECTION_TIMEOUT, Duration::from_nanos),
+                    duration: Duration::from_nanos(duration_nanos?),
                     is_blank,
                     wall_millis,
                 }

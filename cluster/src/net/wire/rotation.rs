@@ -1,9 +1,8 @@
 //! Credentials and their rotation, as `admin.proto` has them.
 
-use crate::NodeId;
 use crate::net::rotation::{MemberRequest, Successor};
 use crate::net::tls::Credentials;
-use crate::net::{BlockingNode, CredentialStatus, RotationRequest};
+use crate::net::{CredentialStatus, RotationRequest};
 use crate::proto::admin::{self as proto, Empty, member_request::Kind};
 use crate::rotation::RotationStep;
 
@@ -81,14 +80,10 @@ pub(super) fn decode_member_request(request: proto::MemberRequest) -> Option<Mem
 
 pub(super) fn encode_status(status: CredentialStatus) -> proto::CredentialStatus {
     let CredentialStatus { generation, step, paused, waiting_for } = status;
-    let encode = |it: BlockingNode| proto::BlockingNode { node: it.node.0, reason: it.reason };
-    let waiting_for = waiting_for.into_iter().map(encode).collect();
     proto::CredentialStatus { generation, step: encode_step(step), paused, waiting_for }
 }
 
 pub(super) fn decode_status(status: proto::CredentialStatus) -> Option<CredentialStatus> {
     let proto::CredentialStatus { generation, step, paused, waiting_for } = status;
-    let decode = |it: proto::BlockingNode| BlockingNode { node: NodeId(it.node), reason: it.reason };
-    let waiting_for = waiting_for.into_iter().map(decode).collect();
     Some(CredentialStatus { generation, step: decode_step(step)?, paused, waiting_for })
 }

@@ -3,26 +3,26 @@ use std::time::Duration;
 use bytes::Bytes;
 use proptest::prelude::*;
 use raft::eraftpb::{Entry, EntryType, Message, MessageType};
-use serde_json::{Value, json};
 use storage::engine::{ApplyState, RangeId};
 
 use super::*;
 use crate::net::link::Welcome;
 use crate::net::request::{Reply, Request};
 use crate::net::transfer::Verdict;
-use crate::net::{Rejection, legacy};
+use crate::net::{ClusterId, Rejection};
+use crate::proto::admin::{self as proto, reply, request};
 use crate::snapshot::AppliedIndexes;
 use crate::transport::{Frame, HeartbeatMessage, Trouble};
 use crate::{NodeId, Term};
 
 fn encode(payload: impl Payload) -> Vec<u8> {
     let mut out = vec![];
-    Encoding::Protobuf.put(&mut out, payload);
+    put(&mut out, payload);
     out.split_off(HEADER)
 }
 
 fn parse<P: Payload>(payload: &[u8]) -> Option<P> {
-    Encoding::Protobuf.parse(payload.to_vec()).ok()
+    super::parse(payload.to_vec()).ok()
 }
 
 /// An empty message would be taken for a keepalive probe.
@@ -32,11 +32,11 @@ fn assert_reads_back<P: Payload + Clone + PartialEq + std::fmt::Debug>(payload: 
     assert_eq!(parse(&bytes), Some(payload));
 }
 
-/// For the types that cannot be compared.
-fn assert_json_reads_back<P: Payload + legacy::Json>(json: Value) {
-    let bytes = encode(serde_json::from_value::<P>(json.clone()).unwrap());
-    assert_eq!(serde_json::to_value(parse::<P>(&bytes).unwrap()).unwrap(), json);
-    assert!((0..bytes.len()).all(|cut| parse::<P>(&bytes[..cut]).is_none()), "{json}");
+/// For the types that cannot be compared, this starts from the message.
+fn assert_message_reads_back<P: Payload<Proto: PartialEq + std::fmt::Debug>>(message: P::Proto) {
+    let bytes = message.encode_to_vec();
+    assert_eq!(parse::<P>(&bytes).unwrap().into_proto(), message);
+    assert!((0..bytes.len()).all(|cut| parse::<P>(&bytes[..cut]).is_none()), "{message:?}");
 }
 
 fn raft_frame(msg_type: MessageType, term: u64, entries: Vec<Entry>) -> Vec<Frame> {
@@ -80,7 +80,7 @@ fn frames_read_back() {
 fn the_data_of_an_entry_stays_in_the_payload() {
     let payload = encode(raft_frame(MessageType::MsgAppend, 6, vec![entry(EntryType::EntryNormal)]));
     let memory = payload.as_ptr_range();
-    let frames: Vec<Frame> = Encoding::Protobuf.parse(payload).unwrap();
+    let frames: Vec<Frame> = super::parse(payload).unwrap();
     let [Frame::Raft { message, .. }] = &frames[..] else { panic!("{frames:?}") };
     assert!(memory.contains(&message.entries[0].data.as_ptr()));
 }
@@ -137,50 +137,67 @@ fn heartbeats_read_back_and_later_fields_are_ignored() {
 
 #[test]
 fn requests_and_replies_read_back_and_cut_ones_are_refused() {
-    let profile =
-        json!({"address": "a:1", "sql_address": "a:2", "locality": "zone=z", "version": "1", "knows": ["x"]});
-    assert_json_reads_back::<Request>(json!({"Join": {"profile": profile, "wall_millis": 9}}));
-    assert_json_reads_back::<Request>(
-        json!({"Announce": {"node": 4, "profile": profile, "start": {"count": 2, "nonce": u64::MAX}}}),
-    );
-    assert_json_reads_back::<Request>(json!("Status"));
-    for state in ["active", "draining", "decommissioning", "removed"] {
-        assert_json_reads_back::<Request>(json!({"SetState": {"node": 2, "state": state}}));
+    let [address, sql_address, locality, version] = ["a:1", "a:2", "zone=z", "1"].map(str::to_owned);
+    let profile = Some(proto::Profile { address, sql_address, locality, version, knows: vec!["x".into()] });
+    let states =
+        (1..=4).map(|state| request::Kind::SetState(proto::SetState { node: 2, state, may_shrink: true }));
+    for kind in states.chain([
+        request::Kind::Join(proto::Join { profile: profile.clone(), wall_millis: 9 }),
+        request::Kind::Announce(proto::Announce { node: 4, profile, start_count: 2, start_nonce: u64::MAX }),
+        request::Kind::Status(proto::Empty {}),
+    ]) {
+        assert_message_reads_back::<Request>(proto::Request { kind: Some(kind) });
     }
-    let credentials = json!({"authority": "a", "authority_key": "b", "certificate": "c", "key": "d"});
-    let node = json!({
-        "id": 1, "address": "a:1", "sql_address": "a:2", "locality": "region=r", "state": "active", "role": "voter",
-        "live": false, "disk_full": true, "lag": 0, "lag_bytes": 5, "caught_up": null, "version": "1", "clock_offset_ms": -3,
-    });
-    for reply in [
-        json!("Done"),
-        json!({"Joined": {"cluster": 7, "node": 2, "credentials": credentials}}),
-        json!({"Status": {"cluster": 7, "leader": 1, "term": 2, "ranges": 3, "nodes": [node]}}),
+    let [authority, authority_key, certificate, key] = ["a", "b", "c", "d"].map(str::to_owned);
+    let credentials =
+        Some(proto::Credentials { authority, authority_key, certificate, key, ..Default::default() });
+    let nodes = vec![proto::NodeStatus {
+        id: 1,
+        locality: "region=r".into(),
+        state: 1,
+        live: Some(false),
+        disk_full: true,
+        lag: Some(0),
+        lag_bytes: Some(5),
+        clock_offset_ms: Some(-3),
+        ..Default::default()
+    }];
+    let status =
+        proto::Status { cluster: 7, leader: Some(1), term: Some(2), ranges: 3, nodes, ..Default::default() };
+    for kind in [
+        reply::Kind::Done(proto::Empty {}),
+        reply::Kind::Joined(proto::Joined { cluster: 7, node: 2, credentials }),
+        reply::Kind::Status(status),
     ] {
-        assert_json_reads_back::<Result<Reply, Rejection>>(json!({"Ok": reply}));
+        assert_message_reads_back::<Result<Reply, Rejection>>(proto::Reply { kind: Some(kind) });
     }
 }
 
 #[test]
 fn every_rejection_reads_back_and_no_welcome_looks_like_json() {
-    let rejections = json!([
-        "NoNode", {"Protocol": 3}, "Security", {"Cluster": 7}, "Unjoined", "Token", "WrongNode", {"Removed": {"node": 2}},
-        {"Stale": {"node": 2}}, {"TooOld": {"lacks": "x", "version": "1"}}, {"Unreachable": {"address": "a", "why": "b"}},
-        {"Later": "a"}, {"Never": "b"},
+    use Rejection::*;
+    let plain = [NoNode, Protocol(3), Security, Cluster(ClusterId(7)), Unjoined, Token, WrongNode];
+    let rejections = plain.into_iter().chain([
+        Removed { node: NodeId(2) },
+        Stale { node: NodeId(2) },
+        TooOld { lacks: "x".into(), version: "1".into() },
+        Unreachable { address: "a".into(), why: "b".into() },
+        Later("a".into()),
+        Never("b".into()),
     ]);
-    let rejections: Vec<Rejection> = serde_json::from_value(rejections).unwrap();
-    for welcome in rejections.into_iter().map(Err).chain([Ok(vec![]), Ok(b"{".to_vec())]) {
-        assert!(!legacy::is_welcome(&encode(welcome.clone())));
+    for welcome in rejections.map(Err).chain([Ok(vec![]), Ok(b"{".to_vec())]) {
+        assert!(!encode(welcome.clone()).starts_with(b"{"));
         assert_reads_back::<Verdict>(welcome.clone().map(drop));
         assert_reads_back::<Welcome>(welcome);
     }
-    assert_json_reads_back::<Result<Reply, Rejection>>(json!({"Err": "Token"}));
+    let reply: Result<Reply, Rejection> = parse(&encode(Err::<Reply, _>(Token))).unwrap();
+    assert_eq!(reply.err(), Some(Token));
 }
 
 #[tokio::test]
 async fn a_flipped_bit_or_a_wild_length_is_refused() {
     let mut bytes = vec![];
-    Encoding::Protobuf.put(&mut bytes, HeartbeatMessage::Trouble(Trouble::Busy));
+    put(&mut bytes, HeartbeatMessage::Trouble(Trouble::Busy));
     assert_eq!(read_message(&mut &bytes[..], MAX_SMALL_LENGTH).await.unwrap(), b"\x20\x01");
     for at in [3, HEADER] {
         let mut damaged = bytes.clone();
@@ -196,11 +213,9 @@ proptest! {
         for (at, byte) in damage {
             *at.get_mut(&mut bytes) = byte;
         }
-        for encoding in [Encoding::Protobuf, Encoding::Legacy] {
-            drop(encoding.parse::<Vec<Frame>>(bytes.clone()));
-            drop(encoding.parse::<HeartbeatMessage>(bytes.clone()));
-            drop(encoding.parse::<AppliedIndexes>(bytes.clone()));
-            drop(encoding.parse::<Request>(bytes.clone()));
-        }
+        drop(parse::<Vec<Frame>>(&bytes));
+        let _ = parse::<HeartbeatMessage>(&bytes);
+        drop(parse::<AppliedIndexes>(&bytes));
+        drop(parse::<Request>(&bytes));
     }
 }

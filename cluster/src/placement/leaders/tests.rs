@@ -20,7 +20,6 @@ impl World {
             settings: SpreadSettings { mode, busy_cpu: 0.7, idle_cpu: 0.4, spread_delay, gather_delay },
             commit_rate: 1000.0,
             meta_leader: M,
-            older_member: None,
             candidates: BTreeMap::new(),
             nodes: (1..=3).map(|id| (NodeId(id), idle)).collect(),
             leaders: (2..2 + ranges).map(|id| (RangeId(id), M)).collect(),
@@ -93,14 +92,6 @@ fn leaders_return_after_something_else_has_gathered_them() {
     let mut world = World::spread();
     world.picture.leaders.values_mut().for_each(|leader| *leader = M);
     assert_eq!((world.run(1), world.leaders()), (vec![], vec![1, 3, 2]));
-}
-
-#[test]
-fn an_older_member_keeps_the_cluster_together() {
-    let mut world = World::new(SpreadMode::Always, 4);
-    world.picture.older_member = Some(NodeId(3));
-    assert_eq!((world.run(10), world.counts()), (vec![Action::Stay], [4, 0, 0]));
-    assert!(!world.plan().wants_gateways);
 }
 
 #[test]

@@ -28,8 +28,6 @@ struct Report {
     cluster: u64,
     leader: u64,
     nodes: Vec<Node>,
-    #[serde(default)]
-    range_notes: Vec<RangeNote>,
     credentials: Option<Rotation>,
 }
 
@@ -39,15 +37,8 @@ struct Node {
     address: String,
     state: String,
     live: Option<bool>,
-    caught_up: Option<bool>,
     can_stop: Option<bool>,
     reason: Option<String>,
-}
-
-#[derive(Deserialize)]
-struct RangeNote {
-    range: u64,
-    state: String,
 }
 
 #[derive(Deserialize)]
@@ -115,7 +106,7 @@ impl Report {
                     ordinal,
                     state,
                     is_live: node.live != Some(false),
-                    can_stop: self.can_stop(node),
+                    can_stop: node.can_stop(),
                 }),
                 None if state == MemberState::Removed => {}
                 // Its pod would pass for one that has not joined, and could be stopped at any time.
@@ -138,42 +129,14 @@ impl Report {
             schedules: None,
         })
     }
-
-    /// The first release of 0.2.0 gives no answer. Then all other nodes and all ranges have to be healthy.
-    fn can_stop(&self, node: &Node) -> std::result::Result<(), String> {
-        if let Some(can_stop) = node.can_stop {
-            return if can_stop { Ok(()) } else { Err(node.reason.clone().unwrap_or_default()) };
-        }
-        let mut others = self.nodes.iter().filter(|other| other.id != node.id && other.state != "removed");
-        if let Some(other) = others.find(|other| other.live != Some(true) || other.caught_up != Some(true)) {
-            return Err(format!("node {} is down or catching up", other.id));
-        }
-        match self.range_notes.first() {
-            Some(note) if node.live != Some(false) => Err(format!("range {} is {}", note.range, note.state)),
-            _ => Ok(()),
-        }
-    }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use serde_json::{Value, json};
-
-    #[test]
-    fn without_the_servers_answer_all_else_must_be_healthy() {
-        let verdict = |caught_up: bool, notes: Value| {
-            let node = |id| json!({"id": id, "address": "", "state": "active", "live": true, "caught_up": caught_up});
-            let report =
-                json!({"cluster": 1, "leader": 1, "nodes": [node(1), node(2)], "range_notes": notes});
-            let report: Report = serde_json::from_value(report).unwrap();
-            report.can_stop(&report.nodes[0])
-        };
-        assert_eq!(verdict(true, json!([])), Ok(()));
-        assert_eq!(verdict(false, json!([])).unwrap_err(), "node 2 is down or catching up");
-        assert_eq!(
-            verdict(true, json!([{"range": 7, "state": "unavailable"}])).unwrap_err(),
-            "range 7 is unavailable"
-        );
+impl Node {
+    /// The error says why it cannot. A leader that is changing gives no answer.
+    fn can_stop(&self) -> std::result::Result<(), String> {
+        match self.can_stop {
+            Some(true) => Ok(()),
+            _ => Err(self.reason.clone().unwrap_or_else(|| "the leader has not said so".to_owned())),
+        }
     }
 }

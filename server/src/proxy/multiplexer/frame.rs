@@ -1,8 +1,6 @@
 //! The bytes on a multiplexer's link. A frame is a length u8, a `FrameHeader` of that length (`proxy.proto`), and for data
 //! the stream's bytes. These follow the header, so that they are copied only into and out of the link's buffer.
 
-use crate::proxy::legacy;
-use cluster::net::Encoding;
 use cluster::proto::proxy::FrameHeader;
 use cluster::proto::proxy::frame_header::Kind;
 use prost::Message;
@@ -29,10 +27,7 @@ pub(in crate::proxy) fn malformed() -> io::Error {
 }
 
 impl<'b> Frame<'b> {
-    pub(super) fn put(self, encoding: Encoding, id: StreamId, out: &mut Vec<u8>) {
-        if encoding == Encoding::Legacy {
-            return legacy::put_frame(id, self, out);
-        }
+    pub(super) fn put(self, id: StreamId, out: &mut Vec<u8>) {
         let (kind, bytes, data) = match self {
             Frame::Open => (Kind::Open, 0, &[][..]),
             Frame::Data(data) => (Kind::Data, data.len(), data),
@@ -49,13 +44,7 @@ impl<'b> Frame<'b> {
     }
 
     /// Takes the first frame off the bytes, if it is whole.
-    pub(super) fn take(
-        encoding: Encoding,
-        bytes: &mut &'b [u8],
-    ) -> io::Result<Option<(StreamId, Frame<'b>)>> {
-        if encoding == Encoding::Legacy {
-            return legacy::take_frame(bytes);
-        }
+    pub(super) fn take(bytes: &mut &'b [u8]) -> io::Result<Option<(StreamId, Frame<'b>)>> {
         let header =
             bytes.split_first().and_then(|(length, rest)| rest.split_at_checked(usize::from(*length)));
         let Some((header, mut rest)) = header else { return Ok(None) };

@@ -32,7 +32,7 @@ impl Multiplexers {
                 return Some(stream);
             }
             let link = net.client_link(host.node).await.ok()?;
-            let multiplexer = Multiplexer::new(link.encoding());
+            let multiplexer = Multiplexer::new();
             tokio::spawn(carry_while_used(multiplexer.clone(), link));
             multiplexers.push((host, multiplexer.clone()));
             multiplexer.open()

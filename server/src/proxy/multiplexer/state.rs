@@ -1,7 +1,6 @@
 //! What the streams of a multiplexer and the task that carries them share: buffers, windows and who waits for what.
 
 use super::frame::{Frame, MAX_LENGTH, StreamId, malformed};
-use cluster::net::Encoding;
 use rustc_hash::FxHashMap;
 use std::collections::VecDeque;
 use std::io;
@@ -19,7 +18,6 @@ const MAX_IDLE_CAPACITY: usize = 2 * MAX_LENGTH;
 const MAX_IDLE_LANE_CAPACITY: usize = 4 << 10;
 
 pub(super) struct MultiplexerState {
-    pub(super) encoding: Encoding,
     streams: FxHashMap<StreamId, StreamState>,
     last: StreamId,
     /// For the link.
@@ -66,9 +64,8 @@ fn wait<T>(waiting: &mut Option<Waker>, cx: &Context<'_>) -> Poll<T> {
 }
 
 impl MultiplexerState {
-    pub(super) fn new(encoding: Encoding) -> MultiplexerState {
+    pub(super) fn new() -> MultiplexerState {
         MultiplexerState {
-            encoding,
             streams: FxHashMap::default(),
             last: StreamId::default(),
             frames: vec![],
@@ -90,7 +87,7 @@ impl MultiplexerState {
 
     pub(super) fn say(&mut self, id: StreamId, frame: Frame<'_>) {
         if !self.is_closed {
-            frame.put(self.encoding, id, &mut self.frames);
+            frame.put(id, &mut self.frames);
             wake(&mut self.carrier);
         }
     }

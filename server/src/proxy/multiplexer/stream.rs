@@ -2,7 +2,6 @@
 
 use super::Multiplexer;
 use super::frame::{Frame, StreamId};
-use cluster::net::Encoding;
 use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -12,17 +11,11 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 pub(crate) struct Stream {
     multiplexer: Multiplexer,
     id: StreamId,
-    encoding: Encoding,
 }
 
 impl Stream {
     pub(super) fn new(multiplexer: Multiplexer, id: StreamId) -> Stream {
-        let encoding = multiplexer.0.lock().encoding;
-        Stream { multiplexer, id, encoding }
-    }
-
-    pub(crate) fn encoding(&self) -> Encoding {
-        self.encoding
+        Stream { multiplexer, id }
     }
 
     /// Reports on each call whether the other end has stopped writing.

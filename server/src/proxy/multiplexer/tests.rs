@@ -1,7 +1,6 @@
 use super::frame::{Frame, MAX_LENGTH, StreamId};
 use super::state::{MAX_STREAMS, WINDOW};
 use super::{End, Multiplexer, Stream};
-use cluster::net::Encoding::Protobuf;
 use futures::FutureExt;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
@@ -19,11 +18,10 @@ struct Ends {
 impl Ends {
     /// The link holds this many bytes at once.
     fn over(room: usize) -> Ends {
-        let ((one, other), near, (notify, arrived)) =
-            (duplex(room), Multiplexer::new(Protobuf), unbounded_channel());
+        let ((one, other), near, (notify, arrived)) = (duplex(room), Multiplexer::new(), unbounded_channel());
         tokio::spawn(near.clone().carry(End::Relay, one, drop));
         let far_carrier = tokio::spawn(
-            Multiplexer::new(Protobuf).carry(End::Leader, other, move |stream| drop(notify.send(stream))),
+            Multiplexer::new().carry(End::Leader, other, move |stream| drop(notify.send(stream))),
         );
         Ends { near, arrived, far_carrier }
     }
@@ -41,7 +39,7 @@ async fn rest_of(stream: &mut Stream) -> Vec<u8> {
 
 #[test]
 fn frames_read_back_and_wait_until_they_are_whole() {
-    let take = |mut bytes| Frame::take(Protobuf, &mut bytes).map(|frame| (frame, bytes.len()));
+    let take = |mut bytes| Frame::take(&mut bytes).map(|frame| (frame, bytes.len()));
     assert_eq!(take(&b"\x04\x08\x07\x18\x02hi!"[..]).unwrap(), (Some((StreamId(7), Frame::Data(b"hi"))), 1));
     assert!(take(b"\x06\x08\x07\x18\x81\x80\x02").is_err(), "rejected by its length");
     assert!(take(b"\x02\x10\x63").is_err(), "of kind 99");
@@ -50,9 +48,9 @@ fn frames_read_back_and_wait_until_they_are_whole() {
         [Frame::Open, Frame::Data(b"hi"), Frame::Read(WINDOW), Frame::End, Frame::Gone, Frame::Heartbeat]
     {
         let mut bytes = vec![];
-        frame.put(Protobuf, StreamId(u64::MAX), &mut bytes);
-        assert_eq!(Frame::take(Protobuf, &mut &bytes[..]).unwrap(), Some((StreamId(u64::MAX), frame)));
-        assert!((0..bytes.len()).all(|cut| Frame::take(Protobuf, &mut &bytes[..cut]).unwrap().is_none()));
+        frame.put(StreamId(u64::MAX), &mut bytes);
+        assert_eq!(Frame::take(&mut &bytes[..]).unwrap(), Some((StreamId(u64::MAX), frame)));
+        assert!((0..bytes.len()).all(|cut| Frame::take(&mut &bytes[..cut]).unwrap().is_none()));
     }
 }
 
@@ -129,7 +127,7 @@ async fn streams_end_with_their_link_and_keep_what_has_come() {
 
 #[tokio::test]
 async fn a_full_multiplexer_opens_again_when_a_stream_has_gone() {
-    let multiplexer = Multiplexer::new(Protobuf);
+    let multiplexer = Multiplexer::new();
     let mut streams: Vec<_> = std::iter::from_fn(|| multiplexer.open()).collect();
     assert_eq!(streams.len(), MAX_STREAMS);
     assert!(!multiplexer.0.lock().close_if_unused());
@@ -140,10 +138,9 @@ async fn a_full_multiplexer_opens_again_when_a_stream_has_gone() {
 #[tokio::test]
 async fn more_than_a_window_ends_the_link() {
     let ((mut link, other), mut frames, mut streams) = (duplex(2 * WINDOW), vec![], vec![]);
-    Frame::Open.put(Protobuf, StreamId(1), &mut frames);
-    (0..=WINDOW / MAX_LENGTH)
-        .for_each(|_| Frame::Data(&[0; MAX_LENGTH]).put(Protobuf, StreamId(1), &mut frames));
+    Frame::Open.put(StreamId(1), &mut frames);
+    (0..=WINDOW / MAX_LENGTH).for_each(|_| Frame::Data(&[0; MAX_LENGTH]).put(StreamId(1), &mut frames));
     link.write_all(&frames).await.unwrap();
-    let ended = Multiplexer::new(Protobuf).carry(End::Leader, other, |stream| streams.push(stream)).await;
+    let ended = Multiplexer::new().carry(End::Leader, other, |stream| streams.push(stream)).await;
     assert_eq!(ended.unwrap_err().kind(), ErrorKind::InvalidData);
 }

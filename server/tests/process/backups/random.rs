@@ -8,7 +8,7 @@ mod schema;
 
 use super::{Workspace, archived, now, schedule};
 use crate::process::harness::{Server, connect, run, value};
-use backup::{DroppedSpans, Features, Repository, RepositoryConfig, Restore, RestoreTarget, Work};
+use backup::{DroppedSpans, Repository, RepositoryConfig, Restore, RestoreTarget, Work};
 use jiff::Timestamp;
 use rand::prelude::*;
 use schema::DatabaseState;
@@ -25,18 +25,6 @@ const RESTORES_PER_SEED: u64 = 30;
 struct Checkpoint {
     time: Timestamp,
     state: DatabaseState,
-}
-
-struct AllFeatures;
-
-impl Features for AllFeatures {
-    fn in_use(&self) -> Vec<String> {
-        vec![]
-    }
-
-    fn is_known(&self, _: &str) -> bool {
-        true
-    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -148,5 +136,5 @@ async fn with_repository<T: Send + 'static>(
     then: impl FnOnce(&Work, Repository) -> backup::Result<T> + Send + 'static,
 ) -> T {
     let place = RepositoryConfig { location, passphrase_file: None };
-    Work::run(move |work| then(work, Repository::open(work, &place, Arc::new(AllFeatures))?)).await.unwrap()
+    Work::run(move |work| then(work, Repository::open(work, &place)?)).await.unwrap()
 }

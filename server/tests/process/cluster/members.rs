@@ -70,15 +70,12 @@ async fn a_spare_node_gets_the_vote_of_a_dead_one() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stored_format_passes_the_feature_gate_and_the_next_leader_records_it() {
-    let mut nodes = Nodes::three(INSECURE).await;
-    let [first, ..] = nodes.parts().await;
-    nodes.value(first, "CREATE EXTENSION citext").await;
-    nodes.kill(first);
-    let next = nodes.leader().await;
-    assert_eq!(nodes.value(next, "SELECT 'A'::citext = 'a'").await, "t");
-    let named = std::fs::read_to_string(nodes.dir(next).join("FEATURES")).unwrap();
-    assert!(named.contains("extension-citext"), "{named}");
+async fn every_directory_of_a_new_cluster_gets_the_current_format() {
+    let nodes = Nodes::three(INSECURE).await;
+    let format_of = |id| std::fs::read_to_string(nodes.dir(id).join("STORE")).unwrap();
+    while (1..=3).any(|id| format_of(id) != "phantomdb-store 3\n") {
+        tokio::time::sleep(std::time::Duration::from_millis(10)).await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

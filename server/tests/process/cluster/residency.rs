@@ -136,5 +136,4 @@ async fn large_and_prepared_transactions_and_index_builds_move_no_leader() {
         assert_eq!(value(&client, found).await, format!("10 {}", LARGE_ROWS - 9));
         value(&writer, "DROP INDEX i").await;
     }
-    assert!(std::fs::read_to_string(nodes.dir(2).join("FEATURES")).unwrap().contains("range-spills"));
 }

@@ -29,7 +29,7 @@ impl Binder<'_> {
         columns.iter().map(|c| FromColumn { name: c.name.to_owned(), ty: c.ty, number: c.number }).collect()
     }
 
-    /// Records in a definition that it uses something of a version, for the format feature.
+    /// Records in a definition that it uses something of a newer version, which `competes` reads.
     pub(super) fn note_version(&self, since: PostgresVersion) {
         if since > PostgresVersion::V15 {
             self.note_type(SQL_18_KEY, Oid::NONE);

@@ -29,14 +29,13 @@
 pub mod archive;
 mod offline;
 mod remote;
-mod signature;
+pub(super) mod signature;
 
 pub use offline::{has_catalog, stored_catalogs};
 pub use remote::Subscribers;
 
-use super::feature::require_all;
 use super::history::History;
-use super::{CatalogSnapshot, Change, Descriptor, Requirements, SequenceDescriptor};
+use super::{CatalogSnapshot, Change, Descriptor, SequenceDescriptor};
 use arc_swap::ArcSwap;
 use sql_types::{Oid, Result, SqlError, SqlState};
 use std::collections::HashMap;
@@ -51,7 +50,7 @@ use storage::key::{
 use tokio::sync::{Mutex, Notify, watch};
 use txn::{Key, KvBlock, ReadView, Transaction, TxnDb, Uncancellable};
 
-const DESCRIPTORS: u64 = 1;
+pub(super) const DESCRIPTORS: u64 = 1;
 const COUNTERS: u64 = 2;
 const SEQUENCES: u64 = 3;
 const ABANDONED: u64 = 4;
@@ -82,12 +81,11 @@ pub struct CatalogStore {
     /// At the meta leader: the gateways.
     subscribers: OnceLock<Box<dyn Subscribers>>,
     history: History,
-    requirements: Arc<dyn Requirements>,
 }
 
 impl CatalogStore {
     /// Reads every descriptor that `view` shows.
-    pub async fn load(view: &ReadView, requirements: Arc<dyn Requirements>) -> Result<CatalogStore> {
+    pub async fn load(view: &ReadView) -> Result<CatalogStore> {
         let mut by_database: HashMap<Oid, Vec<Descriptor>> = HashMap::new();
         let mut scan = view.scan(prefix_span(&table_prefix(DESCRIPTORS, 0)), Direction::Forward);
         let mut block = KvBlock::default();
@@ -102,32 +100,16 @@ impl CatalogStore {
             }
         }
         let databases = shared(assemble(by_database, view.ts()));
-        // Builds without feature gates may have written records that need one.
-        databases.values().try_for_each(|catalog| require_all(&*requirements, catalog.objects(), catalog))?;
-        Ok(CatalogStore::new(databases, view.ts(), requirements))
+        Ok(CatalogStore::new(databases, view.ts()))
     }
 
-    /// Makes the catalog that a new leader has loaded valid for historical reads from its last change on. An older build may
-    /// have made that change, and left obsolete signatures.
-    pub async fn since_last_change(self, db: &Arc<TxnDb>) -> Result<CatalogStore> {
-        // A full disk must not keep the node from serving.
-        if let Err(error) = signature::erase_obsolete(db, &self.all()).await {
-            tracing::warn!(%error, "could not erase obsolete function signatures; the next leader retries");
-        }
-        self.with_history(db).await
-    }
-
-    /// As `since_last_change`, and it writes nothing.
+    /// Makes the catalog that a new leader has loaded valid for historical reads from its last change on.
     pub async fn with_history(self, db: &Arc<TxnDb>) -> Result<CatalogStore> {
         let start = db.last_change(catalog_span()).await.map_err(crate::txn_error)?;
         Ok(CatalogStore { history: History::new(start), ..self })
     }
 
-    pub fn new(
-        databases: HashMap<Oid, Arc<CatalogSnapshot>>,
-        version: Ts,
-        requirements: Arc<dyn Requirements>,
-    ) -> CatalogStore {
+    pub fn new(databases: HashMap<Oid, Arc<CatalogSnapshot>>, version: Ts) -> CatalogStore {
         CatalogStore {
             databases: ArcSwap::from_pointee(databases),
             last_published: AtomicU64::new(version.0),
@@ -136,7 +118,6 @@ impl CatalogStore {
             is_committing_remotely: watch::Sender::new(false),
             subscribers: OnceLock::new(),
             history: History::new(version),
-            requirements,
         }
     }
 
@@ -234,7 +215,6 @@ impl CatalogStore {
             txn.check_prefix_free()?;
             let _in_order = store.committing.lock().await;
             let next = store.with(&changes);
-            store.require(&changes, &next)?;
             next.values().try_for_each(|catalog| store.archive(&mut txn, &changes, catalog))?;
             if let Some(gateways) = store.subscribers.get() {
                 gateways.begin_commit().await;
@@ -264,18 +244,6 @@ impl CatalogStore {
             .chunk_by(|a, b| matches!((a, b), (Change::Put(a), Change::Put(b)) if is_same_object(a, b)));
         runs.filter_map(<[Change]>::last).for_each(|change| apply(&mut all, change));
         all
-    }
-
-    /// Registers the features that the written records need.
-    fn require(&self, changes: &[Change], next: &HashMap<Oid, CatalogSnapshot>) -> storage::Result<()> {
-        let shared = CatalogSnapshot::default();
-        changes.iter().try_for_each(|change| match change {
-            Change::Put(descriptor) => {
-                let catalog = next.get(&descriptor.database()).unwrap_or(&shared);
-                require_all(&*self.requirements, std::iter::once(descriptor), catalog)
-            }
-            Change::Remove { .. } => Ok(()),
-        })
     }
 
     fn publish(&self, mut all: HashMap<Oid, CatalogSnapshot>, ts: Ts) {
@@ -595,7 +563,7 @@ pub fn decode_row(value: &[u8]) -> Result<Descriptor> {
     if format != FORMAT {
         return Err(damaged(format!("unknown format {format}")));
     }
-    serde_json::from_slice(json).map_err(|e| damaged(e.to_string()))
+    serde_json::from_slice(json).map(super::migrate::decoded).map_err(|e| damaged(e.to_string()))
 }
 
 fn damaged(what: String) -> SqlError {

@@ -2,20 +2,18 @@
 //! sequence values get new storage.
 
 use super::fill::Filler;
-use sql_catalog::catalog::feature::OUT_OF_LINE_VALUES;
-use sql_catalog::catalog::keys::{OUT_OF_LINE_INDEX, index_prefixes, out_of_line_prefix};
+use sql_catalog::catalog::keys::{index_prefixes, out_of_line_prefix};
 use sql_catalog::catalog::store::insert;
 use sql_catalog::catalog::{
     CatalogSnapshot, Descriptor, SequenceDescriptor, SequencePosition, TableDescriptor, storage_of,
 };
 use sql_catalog::txn_error;
 use sql_runtime::access::ExecContext;
-use sql_runtime::node::SqlNode;
 use sql_state::shared::SequenceState;
 use sql_state::shared::backups::DataSnapshot;
 use sql_types::{Oid, Result};
 use storage::engine::Span;
-use storage::key::{split_table_prefix, table_prefix};
+use storage::key::table_prefix;
 use txn::KvBlock;
 
 /// The objects of a database, oldest first, without what is temporary: that belongs to a session.
@@ -66,15 +64,6 @@ pub(super) fn prefixes_of(catalog: &CatalogSnapshot, table: &TableDescriptor) ->
         .collect()
 }
 
-/// Must be called before a block is copied as it is stored: a backup may bring the first out-of-line values.
-pub(super) fn require_formats(node: &SqlNode, block: &KvBlock) -> Result<()> {
-    let is_value = |key: &[u8]| split_table_prefix(key).is_ok_and(|(it, _)| it.index_no == OUT_OF_LINE_INDEX);
-    if block.iter().any(|(key, _)| is_value(key)) {
-        node.options.requirements.require(&OUT_OF_LINE_VALUES)?;
-    }
-    Ok(())
-}
-
 /// Copies the keys of a span that begin as one of `wanted` does to a span that begins otherwise. Each of `wanted` must lie
 /// within one index: a load finds where it has written from the first and last key under each number.
 pub(super) async fn copy_span(
@@ -88,7 +77,6 @@ pub(super) async fn copy_span(
     let mut scan = data_snapshot.scan(from.clone());
     let (mut block, mut key) = (KvBlock::default(), vec![]);
     while scan.next_block(&mut block).await? {
-        require_formats(cx.node, &block)?;
         for (old, row) in block.iter() {
             let Some(index) = wanted.iter().position(|start| old.starts_with(start)) else { continue };
             key.clear();

@@ -175,7 +175,7 @@ pub(super) async fn write_row(
 ) -> Result<()> {
     let row_id = if codec.has_row_id() { cx.node.next_row_id().await? } else { 0 };
     let key = codec.row_key(values, row_id)?;
-    let shortened = move_out(cx.node, codec, (&key, row), |key, value| {
+    let shortened = move_out(codec, (&key, row), |key, value| {
         filler.push(1 + codec.indexes.len(), &key, &value, false);
     })?;
     filler.push(0, &key, shortened.as_deref().unwrap_or(row), !codec.has_row_id());

@@ -48,7 +48,6 @@ pub(super) async fn create(create: &CreateSubscription, cx: &mut ExecContext<'_>
     };
     options::set(&mut new, &create.options)?;
     options::change_publications(&mut new, PublicationsChange::Set, &create.publications)?;
-    cx.node.options.requirements.require(&sql_catalog::catalog::feature::SUBSCRIPTIONS)?;
     change::create(cx, Descriptor::Subscription(new.clone())).await?;
     progress::put(cx, new.oid, &Progress::default())?;
     if !start.connects {

@@ -2,7 +2,6 @@
 //! `suppress_redundant_updates_trigger`, and `doc_stamp` of collections.
 
 use sql_catalog::catalog::Trigger;
-use sql_catalog::catalog::feature::TYPED_DOCUMENT_IDS;
 use sql_functions::args::{bytes, int8, integer_range, invalid, text};
 use sql_functions::document::{self, collection};
 use sql_plan::expr::CallContext;
@@ -99,9 +98,6 @@ fn stamp(old: Option<&Record>, mut new: Record, cx: &ExecContext<'_>) -> Result<
     } else {
         let generated = || Datum::text(collection::new_id(call.session.statement_start));
         new.values[id] = given.or_else(|| own.clone()).unwrap_or_else(generated);
-        if document::id::is_typed(text(&new.values[id])?) {
-            cx.node.options.requirements.require(&TYPED_DOCUMENT_IDS)?;
-        }
         new.values[version] = Datum::Int8(int8(&new.values[version]).unwrap_or(1));
     }
     if own.is_none() && !new.values[doc].is_null() && !new.values[id].is_null() {

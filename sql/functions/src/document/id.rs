@@ -50,6 +50,6 @@ pub(super) fn typed(text: &str) -> Option<Json> {
 }
 
 /// Whether the text stands for an integer or a UUID.
-pub fn is_typed(text: &str) -> bool {
+fn is_typed(text: &str) -> bool {
     typed(text).is_some()
 }

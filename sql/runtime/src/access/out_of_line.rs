@@ -3,13 +3,11 @@
 //! A value has to be read in the same way as its row: through the same view, or in its newest version.
 
 use super::ExecContext;
-use crate::node::SqlNode;
 use bytes::Bytes;
-use sql_catalog::catalog::feature::OUT_OF_LINE_VALUES;
 use sql_catalog::txn_error;
 use sql_plan::expr::EvalContext;
 use sql_plan::plan::TableRead;
-use sql_plan::table::{LargeValue, TableCodec, UNFETCHED, is_out_of_line};
+use sql_plan::table::{TableCodec, UNFETCHED, is_out_of_line};
 use sql_types::types::Datum;
 use sql_types::{Result, SqlError};
 use std::borrow::Cow;
@@ -174,24 +172,10 @@ pub async fn inline_rows(
     Ok(inlined)
 }
 
-/// As `TableCodec::large_values`. There are none while a node of the cluster could not read them out of line.
-pub fn large_values<'r>(node: &SqlNode, codec: &'r TableCodec, row: &'r [u8]) -> Result<Vec<LargeValue<'r>>> {
-    let values = codec.large_values(row)?;
-    if values.is_empty() {
-        return Ok(values);
-    }
-    match node.options.requirements.require(&OUT_OF_LINE_VALUES) {
-        Ok(()) => Ok(values),
-        Err(storage::Error::NewerThanNode { .. }) => Ok(vec![]),
-        Err(error) => Err(error.into()),
-    }
-}
-
 /// Gives each large value of a new row to `write`, after its key, and returns the row that points at them. `None`: the row
 /// is stored as it is.
 #[inline]
 pub fn move_out(
-    node: &SqlNode,
     codec: &TableCodec,
     (key, row): Stored<'_>,
     mut write: impl FnMut(Vec<u8>, Vec<u8>),
@@ -200,7 +184,7 @@ pub fn move_out(
         return Ok(None);
     }
     let mut pointers = vec![];
-    for value in large_values(node, codec, row)? {
+    for value in codec.large_values(row)? {
         write(codec.value_key(key, &value.pointer), value.packed());
         pointers.push(value.pointer);
     }

@@ -1,9 +1,9 @@
 //! The objects a new data directory begins with, under PostgreSQL's OIDs.
 
+use sql_catalog::catalog::migrate::set_complete;
 use sql_catalog::catalog::store::insert;
 use sql_catalog::catalog::{
-    AclItem, CatalogSnapshot, DatabaseDescriptor, Descriptor, FEATURES, Membership, RoleDescriptor,
-    SchemaDescriptor,
+    AclItem, DatabaseDescriptor, Descriptor, Membership, RoleDescriptor, SchemaDescriptor,
 };
 use sql_catalog::privilege::member::DATABASE_OWNER;
 use sql_catalog::txn_error;
@@ -43,14 +43,10 @@ pub(super) async fn create(db: &Arc<TxnDb>, options: &super::SqlOptions) -> Resu
         }));
         objects.extend(schemas(oid).into_iter().map(Descriptor::Schema));
     }
-    // The gates come before the records.
-    let catalog = CatalogSnapshot::of(POSTGRES, objects.iter().cloned());
-    for feature in FEATURES.iter().filter(|it| objects.iter().any(|object| (it.is_in)(object, &catalog))) {
-        options.requirements.require(feature)?;
-    }
     for object in &objects {
         insert(&mut txn, object)?;
     }
+    set_complete(&mut txn);
     txn.commit().await.map_err(txn_error)?;
     Ok(())
 }

@@ -14,7 +14,7 @@ pub use load::{LoadSplit, NoSplit};
 pub use restore::split_by_sample;
 
 use super::SqlNode;
-use sql_catalog::catalog::{GroupMember, GroupValue, SPAN_SETS, TableGroup};
+use sql_catalog::catalog::{GroupMember, GroupValue, TableGroup};
 use sql_catalog::txn_error;
 use sql_plan::table::push_key;
 use sql_types::types::Datum;
@@ -37,7 +37,6 @@ impl SqlNode {
             let Some(given) = group.split(&range.spans_without_slots(), value) else {
                 return Ok(range.range);
             };
-            self.options.requirements.require(&SPAN_SETS)?;
             if self.db.meta_leader().is_some() {
                 self.options.cluster.split_range(range.route(), given).await?;
             } else {

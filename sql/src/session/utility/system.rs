@@ -25,9 +25,7 @@ impl Session {
         let node = &self.node;
         let stores = match node.peers.all() {
             Some(all) => all.alter_system(alteration?),
-            None => {
-                Box::pin(node.system.alter(node.db.clone(), node.options.requirements.clone(), alteration?))
-            }
+            None => Box::pin(node.system.alter(node.db.clone(), alteration?)),
         };
         audit.presume(audit::Outcome::Unknown);
         let stored = stores.await;

@@ -44,8 +44,7 @@ impl Session {
         };
         let node = self.node.clone();
         let prepare = async move {
-            let prepared =
-                node.prepared.prepare(&node.db, &*node.options.requirements, prepared, txn, xid).await;
+            let prepared = node.prepared.prepare(&node.db, prepared, txn, xid).await;
             audited.settle(match audit::Outcome::of_commit(&prepared) {
                 audit::Outcome::Committed => audit::Outcome::Prepared,
                 other => other,

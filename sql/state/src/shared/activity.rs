@@ -1,7 +1,6 @@
 //! A session's current activity, for `pg_stat_activity`: written by the session, read by all.
 
 use super::WaitEvent;
-use serde::{Deserialize, Serialize};
 use sql_types::Oid;
 use sql_types::types::now;
 use std::fmt;
@@ -12,7 +11,7 @@ use std::sync::Arc;
 const MAX_TEXT: usize = 1023;
 
 /// A client's address.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Peer {
     Tcp(SocketAddr),
     /// At the Unix socket of its node.

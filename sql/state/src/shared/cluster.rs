@@ -128,7 +128,7 @@ pub struct NodeRow {
     pub lag: Option<u64>,
     /// Commits that needed it would not wait for it.
     pub is_caught_up: bool,
-    /// Every range that it stores would go on committing without it. A meta leader of an older version does not tell.
+    /// Every range that it stores would go on committing without it. `None`: the meta leader cannot tell yet.
     pub can_stop: Option<bool>,
     /// Why it cannot stop.
     pub reason: Option<String>,

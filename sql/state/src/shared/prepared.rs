@@ -12,8 +12,8 @@ use super::{RunningXid, Xids};
 use futures::future::try_join_all;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use sql_catalog::catalog::CatalogStore;
 use sql_catalog::catalog::store::catalog_span;
-use sql_catalog::catalog::{CatalogStore, PREPARED_IN_TABLES, PREPARED_SERIALIZABLE, Requirements};
 use sql_catalog::txn_error;
 use sql_syntax::words::Ending;
 use sql_types::{Oid, Result, SqlError, SqlState};
@@ -87,11 +87,8 @@ impl PreparedTransactions {
         db: &Arc<TxnDb>,
         xids: &Arc<Xids>,
         catalog: &Arc<CatalogStore>,
-        requirements: &dyn Requirements,
     ) -> Result<Arc<PreparedTransactions>> {
         let restore = async |(Header { info, xid, .. }, rows, state): (Header, Rows, Vec<u8>)| {
-            // The directory may have been restored from a backup.
-            rows.parts.iter().try_for_each(|_| requirements.require(&PREPARED_IN_TABLES))?;
             let prepared = Prepared::restore(db, catalog, rows, &state, xid.map(|xid| xids.adopt(xid))).await;
             let prepared = Some(prepared.map_err(txn_error)?);
             Ok::<_, SqlError>((info.gid.clone(), Entry { info, stored: true, prepared }))
@@ -142,7 +139,6 @@ impl PreparedTransactions {
     pub async fn prepare(
         self: &Arc<Self>,
         db: &Arc<TxnDb>,
-        requirements: &dyn Requirements,
         info: PreparedInfo,
         mut txn: Transaction,
         mut xid: Option<RunningXid>,
@@ -151,17 +147,13 @@ impl PreparedTransactions {
         if let Some(meta_leader) = &self.meta_leader {
             return meta_leader.prepare(info, txn, xid).await;
         }
-        if txn.isolation() == txn::Isolation::Serializable {
-            requirements.require(&PREPARED_SERIALIZABLE)?;
-        }
-        let by_table = stored::is_by_table(db, requirements)?;
         self.reserve(&info)?;
         let (all, db) = (self.clone(), db.clone());
         to_the_end(async move {
             let (gid, named) = (info.gid.clone(), (info, xid.as_ref().map(|it| it.xid)));
             let stored = async {
                 txn.prepare().await?;
-                stored::store(&db, named, &txn, by_table).await
+                stored::store(&db, named, &txn).await
             };
             let rows = stored.await.inspect_err(|_| drop(all.all.lock().remove(&gid))).map_err(txn_error)?;
             all.put_back(&gid, Prepared { txn, xid, rows, restored: Restored::Whole });

@@ -4,8 +4,8 @@
 //! read when a lease begins, and in force from then or from the next `reload` on. Gateways get copies from the meta leader.
 
 use parking_lot::Mutex;
+use sql_catalog::catalog::migrate;
 use sql_catalog::catalog::store::system_key;
-use sql_catalog::catalog::{Requirements, SYSTEM_SETTINGS};
 use sql_catalog::settings::{Defaults, Named};
 use sql_catalog::txn_error;
 use sql_types::{Result, SqlError, SqlState};
@@ -84,6 +84,7 @@ impl SystemSettings {
         });
         let settings = SystemSettings::default();
         settings.state.lock().stored = stored;
+        settings.state.lock().stored.iter_mut().for_each(|(name, value)| migrate::setting(name, value));
         settings.reload();
         Ok(settings)
     }
@@ -129,12 +130,7 @@ impl SystemSettings {
     }
 
     /// In a transaction of its own.
-    pub fn alter(
-        self: &Arc<Self>,
-        db: Arc<TxnDb>,
-        requirements: Arc<dyn Requirements>,
-        alteration: Alteration,
-    ) -> Uncancellable<Result<()>> {
+    pub fn alter(self: &Arc<Self>, db: Arc<TxnDb>, alteration: Alteration) -> Uncancellable<Result<()>> {
         let settings = self.clone();
         Uncancellable::new(async move {
             let _alone = settings.writing.lock().await;
@@ -145,9 +141,6 @@ impl SystemSettings {
                 Alteration::ResetAll => stored.clear(),
             }
             let row = encode(&stored)?;
-            if !stored.is_empty() {
-                requirements.require(&SYSTEM_SETTINGS)?;
-            }
             let mut txn = db.begin(TxnOptions::default());
             txn.start_statement();
             let key = system_key(ROW);

@@ -2,9 +2,7 @@
 
 use super::is_name;
 use crate::keywords::{self, KeywordClass};
-use crate::lexer::{offset_of, tokens};
 use crate::rewrite::{is_paren, mark, word_at};
-use sql_types::Oid;
 use sqlparser::tokenizer::{Token, TokenWithSpan, Word};
 
 const MARKER: &str = "sql/json";
@@ -24,23 +22,6 @@ pub(crate) fn with_markers(tokens: &[TokenWithSpan]) -> Vec<TokenWithSpan> {
     }
     marked.extend_from_slice(&tokens[copied..]);
     marked
-}
-
-/// Whether a stored text has a form of SQL/JSON. `user_calls` are the offsets at which it calls user-defined functions.
-pub fn is_used(text: &str, user_calls: &[(usize, Oid)]) -> bool {
-    if !text.as_bytes().windows(4).any(|word| word.eq_ignore_ascii_case(b"json")) {
-        return false;
-    }
-    let tokens = tokens(text).unwrap_or_default();
-    let word = |at: usize| word_at(&tokens, at);
-    let is_form = |at: usize| match word(at) {
-        "is" => word(at + 1) == "json" || (word(at + 1), word(at + 2)) == ("not", "json"),
-        _ if !is_call(&tokens, at) => false,
-        "json" | "json_table" | "json_objectagg" => false,
-        "json_object" => tokens.get(at + 2).is_some_and(|next| next.token == Token::RParen),
-        _ => user_calls.iter().all(|(place, _)| Some(*place) != offset_of(tokens[at].span)),
-    };
-    (0..tokens.len()).any(is_form) || !calls_with_clauses(&tokens).is_empty()
 }
 
 /// The positions of their opening parentheses, ascending.

@@ -10,7 +10,7 @@
 //! To add one with rows:
 //! 1. Give it free OIDs below `Oid::FIRST_USER` in the last lines of `sql/types/generate.sh`, which writes
 //!    `extension/NAME.tsv` from PostgreSQL's own. OIDs are in stored tables: they stay what they are forever.
-//! 2. Add it to `ALL`, and a feature to `catalog::FEATURES`: older builds cannot read its types.
+//! 2. Add it to `ALL`, and let `CREATE EXTENSION` call `require_format`: the previous release cannot read its types.
 //! 3. Say how its types are read and printed: a family (`types::family`), with the variant of `Datum` that orders, hashes
 //!    and stores the values rightly as they are.
 //! 4. Write its functions as tables of kernels, named by the rows' `prosrc`, and add them to `lookup.rs` of

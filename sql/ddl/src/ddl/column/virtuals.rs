@@ -6,6 +6,7 @@ use sql_catalog::catalog::{Column, IndexDescriptor, TableDescriptor};
 use sql_catalog::ir::{CastKind, Expr, ExprKind, rewrite};
 use sql_plan::plan::ColumnSource;
 use sql_runtime::access::ExecContext;
+use sql_runtime::node::require_format;
 use sql_system::pgcatalog::expression::columns_read;
 use sql_types::types::TypeRef;
 use sql_types::{Oid, Result, SqlError, SqlState};
@@ -35,6 +36,7 @@ pub(in crate::ddl) fn check(cx: &ExecContext<'_>, table: &TableDescriptor) -> Re
     reject(table, "primary keys", |column| table.key_columns.contains(&column.number))?;
     let catalog = cx.txn.catalog().snapshot();
     for column in table.computed_columns() {
+        require_format(&cx.node.db, "a virtual column")?;
         // A query over the parent would read the child's nulls.
         let mut above =
             table.parents().filter_map(|parent| catalog.table(parent)?.column_named(&column.name));

@@ -9,7 +9,6 @@ use crate::ddl::duplicate::{add_elsewhere, copy_span, count_from, empty_catalog,
 use crate::ddl::fill::Filler;
 use crate::ddl::tablespace::regions;
 use crate::ddl::{change, table};
-use sql_catalog::catalog::feature::LARGE_OBJECTS_FEATURE;
 use sql_catalog::catalog::sagas::SAGA_SCHEMA;
 use sql_catalog::catalog::{CatalogSnapshot, DatabaseDescriptor, Descriptor, TableDescriptor};
 use sql_runtime::access::ExecContext;
@@ -137,7 +136,6 @@ async fn add_owners(
     let (mut scan, mut block) = (source.data_snapshot.scan(from.clone()), KvBlock::default());
     while scan.next_block(&mut block).await? {
         for (key, row) in block.iter() {
-            cx.node.options.requirements.require(&LARGE_OBJECTS_FEATURE)?;
             let mut object = LargeObject::decode(row)?;
             object.owner = roles.owner(object.owner)?;
             if let Some(items) = &mut object.acl {

@@ -4,7 +4,7 @@
 //! table's new storage, whose ranges split and move as it grows. Nobody reads it before the statement commits its descriptor. If
 //! that never happens, the collector finds the storage by its record as unfinished, which that commit removes.
 
-use crate::ddl::duplicate::{prefixes_of, require_formats};
+use crate::ddl::duplicate::prefixes_of;
 use cluster::placement::DEFAULT_REPLICAS;
 use sql_catalog::catalog::store::unfinished_key;
 use sql_catalog::catalog::{CatalogSnapshot, TableDescriptor, storage_of};
@@ -37,7 +37,6 @@ pub(super) async fn copy_rows(
     cx.txn.open(cx.node).require_alive(record.clone());
     batch.put_own(record.clone(), to.hi.clone().into());
     while scan.next_block(&mut block).await? {
-        require_formats(cx.node, &block)?;
         for (old, row) in block.iter().filter(|(old, _)| wanted.iter().any(|start| old.starts_with(start))) {
             batch.put_own([&to.lo[..], &old[from.lo.len()..]].concat().into(), row.to_vec().into());
             bytes += old.len() + row.len();

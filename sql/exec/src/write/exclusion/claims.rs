@@ -12,7 +12,6 @@
 
 use super::{BLOCK_BYTES, Candidate, Groups, MORE_ENTRIES, grouped, lock_groups, view_without_claims};
 use futures::future::BoxFuture;
-use sql_catalog::catalog::feature::EXCLUSION_CLAIMS;
 use sql_catalog::catalog::keys::PREPARED_INDEX;
 use sql_catalog::txn_error;
 use sql_plan::expr::{CallContext, EvalContext};
@@ -88,7 +87,7 @@ pub(crate) fn claim_rows<'a>(cx: &'a mut ExecContext<'_>) -> BoxFuture<'a, Resul
         if groups.is_empty() {
             return Ok(());
         }
-        cx.node.options.requirements.require(&EXCLUSION_CLAIMS)?;
+        sql_runtime::node::require_format(&cx.node.db, "PREPARE TRANSACTION with an exclusion constraint")?;
         for candidate in groups.values().flatten() {
             candidate.wait_for(cx, &Key::copy_from_slice(&candidate.entry), LockMode::Update).await?;
             // This also hides the claim from the transaction's own search.

@@ -5,7 +5,7 @@ use super::ModifyExecutor;
 use bytes::Bytes;
 use sql_catalog::txn_error;
 use sql_plan::table::{LargeValue, UNFETCHED, is_out_of_line};
-use sql_runtime::access::out_of_line::{ValueSource, large_values, lost_lock};
+use sql_runtime::access::out_of_line::{ValueSource, lost_lock};
 use sql_types::Result;
 use sql_types::types::Datum;
 use storage::row::{Pointer, pointers};
@@ -82,7 +82,7 @@ impl ModifyExecutor<'_, '_> {
         let of_column = |all: &[Pointer], column: usize| all.iter().copied().find(|it| it.column() == column);
         let kept: Option<Vec<Pointer>> = unfetched.iter().map(|column| of_column(&old, *column)).collect();
         let mut new = kept.ok_or_else(|| lost_lock(key))?;
-        for value in large_values(self.cx.node, codec, row)? {
+        for value in codec.large_values(row)? {
             self.write_value(key, &value, of_column(&old, value.pointer.column())).await?;
             new.push(value.pointer);
         }

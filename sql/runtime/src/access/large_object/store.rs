@@ -11,7 +11,6 @@
 use crate::access::context::ExecContext;
 use serde::{Deserialize, Serialize};
 use sql_catalog::catalog::AclItem;
-use sql_catalog::catalog::feature::LARGE_OBJECTS_FEATURE;
 use sql_catalog::privilege::Object;
 use sql_catalog::privilege::member::has_privileges_of;
 use sql_catalog::txn_error;
@@ -155,7 +154,6 @@ pub async fn lock(cx: &mut ExecContext<'_>, object: Oid, mode: LockMode) -> Resu
 
 /// Writes the row of an object that is locked.
 pub fn put(cx: &mut ExecContext<'_>, object: Oid, new: &LargeObject, command: &str) -> Result<()> {
-    cx.node.options.requirements.require(&LARGE_OBJECTS_FEATURE)?;
     let (key, row) = (object_key(cx.info.database, object), new.encode()?);
     cx.txn.write(cx.node, command)?.put(key, row.into());
     Ok(())

@@ -2,7 +2,7 @@
 
 use super::SqlNode;
 use crate::node::placement::{live_storage, may_have_large_values};
-use sql_catalog::catalog::{CatalogSnapshot, SPAN_MOVES, SpanMove, SpanParts, TableGroup};
+use sql_catalog::catalog::{CatalogSnapshot, SpanMove, SpanParts, TableGroup};
 use sql_catalog::txn_error;
 use sql_types::{Oid, Result};
 use std::cell::Cell;
@@ -140,10 +140,6 @@ impl SqlNode {
                 continue;
             }
             was_due = true;
-            match self.options.requirements.require(&SPAN_MOVES) {
-                Err(storage::Error::NewerThanNode { .. }) => break,
-                required => required?,
-            }
             let (source, target) = (source.route(), target.route());
             match self.db.meta_leader() {
                 Some(_) => self.options.cluster.move_spans(source, target, spans).await?,

@@ -8,8 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use txn::{SplitAt, TxnDb};
 
-/// Leaves about `per_range` of the sampled `keys`, which ascend, in each range. Repeating it changes nothing. All members must know
-/// the feature `span-sets`.
+/// Leaves about `per_range` of the sampled `keys`, which ascend, in each range. Repeating it changes nothing.
 pub async fn split_by_sample(
     db: &Arc<TxnDb>,
     catalogs: &[Arc<CatalogSnapshot>],

@@ -1,7 +1,7 @@
 //! Splits ranges that have grown too large: at a value of a table group if one has most of the bytes, else at a key between groups.
 
 use super::SqlNode;
-use sql_catalog::catalog::{SPAN_SETS, TableGroup};
+use sql_catalog::catalog::TableGroup;
 use sql_catalog::txn_error;
 use sql_types::Result;
 use storage::engine::Span;
@@ -56,13 +56,7 @@ impl SqlNode {
             (None, Some(at)) => self.with_whole_groups(groups, held, at, bytes).await?,
             (None, None) => None,
         };
-        let Some(given) = given else { return Ok(at_key) };
-        match self.options.requirements.require(&SPAN_SETS) {
-            Ok(()) => Ok(Some(SplitAt::Spans(given))),
-            // In the middle of a rolling upgrade a range still has to split.
-            Err(storage::Error::NewerThanNode { .. }) => Ok(at_key),
-            Err(error) => Err(error.into()),
-        }
+        Ok(given.map(SplitAt::Spans).or(at_key))
     }
 
     /// The group that has most of a range's `bytes`, with its keys there.

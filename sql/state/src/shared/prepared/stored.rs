@@ -7,15 +7,15 @@
 //! | the prefix of `prepared_parts_span` `· id u64 BE` | JSON of `Parts` |
 //! | `table prefix (a table's sid, PREPARED_INDEX) · id u64 BE · chunk u32 BE` | a chunk of that table's part of the state |
 //!
-//! Where ranges are placed, each table holds its own part (feature `prepared-in-tables`), so rows stay in their regions. The end of
+//! Where ranges are placed, each table holds its own part, so rows stay in their regions. The end of
 //! the transaction deletes only the first two kinds, and so needs no further range. A list that no header names is garbage.
 
 use super::PreparedInfo;
 use futures::future::try_join_all;
 use serde::{Deserialize, Serialize};
+use sql_catalog::catalog::CatalogStore;
 use sql_catalog::catalog::keys::{PREPARED_INDEX, storage_span};
 use sql_catalog::catalog::store::{prepared_key, prepared_parts_span, prepared_span};
-use sql_catalog::catalog::{CatalogStore, PREPARED_IN_TABLES, Requirements};
 use sql_catalog::txn_error;
 use sql_types::{Result, SqlError, SqlState};
 use std::collections::BTreeMap;
@@ -98,22 +98,16 @@ async fn scan(db: &Arc<TxnDb>, span: Span) -> Result<Vec<Vec<u8>>> {
     Ok(rows)
 }
 
-/// Whether states are to be stored by table. During a rolling upgrade they are not.
-pub(super) fn is_by_table(db: &TxnDb, requirements: &dyn Requirements) -> Result<bool> {
-    match db.ranges().has_placed().then(|| requirements.require(&PREPARED_IN_TABLES)) {
-        None | Some(Err(storage::Error::NewerThanNode { .. })) => Ok(false),
-        Some(required) => Ok(required.map(|()| true)?),
-    }
-}
-
 pub(super) async fn store(
     db: &Arc<TxnDb>,
     (info, xid): (PreparedInfo, Option<u64>),
     prepared: &Transaction,
-    by_table: bool,
 ) -> txn::Result<Rows> {
-    let (state, of_tables) =
-        if by_table { prepared.serialize_by_table() } else { (prepared.serialize(), BTreeMap::new()) };
+    let (state, of_tables) = if db.ranges().has_placed() {
+        prepared.serialize_by_table()
+    } else {
+        (prepared.serialize(), BTreeMap::new())
+    };
     let mut txn = db.begin(TxnOptions::default());
     let parts = match of_tables.is_empty() {
         true => None,
