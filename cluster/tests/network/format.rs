@@ -58,6 +58,16 @@ fn the_format_waits_for_the_last_old_node_which_cannot_come_back_under_any_leade
 }
 
 #[test]
+fn a_lost_old_node_holds_the_format_back_only_until_it_is_removed() {
+    let mut all = three([OLD; 3]);
+    all[2].stop();
+    all[..2].iter_mut().for_each(|machine| restart(machine, NEW));
+    assert_eq!(raised(&all), Format::PREVIOUS);
+    comes("its decommissioning", || run(all[0].operator().shrink(NodeId(3))).ok());
+    comes("the format", || (all[0].node().format() == Format::CURRENT).then_some(()));
+}
+
+#[test]
 fn a_new_cluster_takes_no_old_node_and_no_cluster_takes_an_older_one() {
     for (first, joining) in [(NEW, OLD), (OLD, OLDER)] {
         let mut founder = Machine::at(Proxy::start());

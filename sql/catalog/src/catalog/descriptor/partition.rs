@@ -1,7 +1,7 @@
 //! Partitioned tables and their partitions.
 
 use super::IndexColumn;
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::{Deserialize, Deserializer, Serialize};
 use sql_types::Oid;
 
 /// The key that determines a row's partition.
@@ -9,29 +9,11 @@ use sql_types::Oid;
 pub struct PartitionKey {
     pub strategy: PartitionStrategy,
     /// Columns and expressions, each ascending.
-    #[serde(serialize_with = "write_columns", deserialize_with = "key_columns")]
+    #[serde(deserialize_with = "key_columns")]
     pub columns: Vec<IndexColumn>,
 }
 
-impl PartitionKey {
-    /// Whether builds without hash or expression partitioning can read it.
-    pub fn is_plain(&self) -> bool {
-        self.strategy != PartitionStrategy::Hash && self.columns.iter().all(is_number)
-    }
-}
-
-fn is_number(part: &IndexColumn) -> bool {
-    *part == IndexColumn { column: part.column, ..IndexColumn::default() }
-}
-
-fn write_columns<S: Serializer>(columns: &[IndexColumn], to: S) -> Result<S::Ok, S::Error> {
-    match columns.iter().all(is_number) {
-        true => to.collect_seq(columns.iter().map(|part| part.column)),
-        false => to.collect_seq(columns),
-    }
-}
-
-/// Format version 1 has the numbers of columns alone.
+/// Older releases have stored only the number of a plain column.
 fn key_columns<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<IndexColumn>, D::Error> {
     #[derive(Deserialize)]
     #[serde(untagged)]
