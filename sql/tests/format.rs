@@ -3,62 +3,61 @@
 use crate::support::{Client, comes, options, sessions};
 use cluster::driver::Network;
 use cluster::limits::REPLACE_AFTER;
-use cluster::proto::placement::{Request, Response};
-use cluster::remote::Fetch;
-use cluster::snapshot::{Export, Inbox};
-use cluster::transport::{Frame, Full, HeartbeatMessage, Transport};
-use cluster::{Format, Node, NodeId, NodeOptions, SystemEnv};
+use cluster::members::Profile;
+use cluster::net::{self, Host, JoinOptions, Link, Net, Security};
+use cluster::snapshot::Inbox;
+use cluster::{Format, Node, NodeOptions, SystemEnv};
 use sql::shared::SingleNode;
+use std::net::TcpListener;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 use storage::engine::mem::MemEngine;
 use storage::log::{LogOptions, RaftLog};
 use storage::vfs::SimVfs;
 use txn::{Limits, TxnDb};
 
-/// The network of a cluster's only member. Unlike the real one, it never raises the format.
-struct Idle;
+struct NoClients;
 
-impl Transport for Idle {
-    fn heartbeat(&self, _: NodeId, _: HeartbeatMessage) {}
+impl Host for NoClients {
+    fn client(&self, _: Link) {}
 
-    fn send(&self, _: NodeId, _: Vec<Frame>) -> Result<(), Full> {
-        Ok(())
-    }
+    fn query(&self, _: Link) {}
+}
 
-    fn send_snapshot(&self, _: NodeId, _: Export) {}
-
-    fn fetch(&self, _: Fetch) {}
-
-    fn read(&self, _: NodeId, _: &Request) -> Option<Response> {
-        None
-    }
-
-    fn wait(&self, _: Duration) -> bool {
-        false
-    }
+/// Starts a cluster whose only member announces the previous format, and so never raises it further.
+async fn member_of_previous_format(dir: &Path) -> Arc<Node> {
+    let (port, env) = (TcpListener::bind("127.0.0.1:0").unwrap(), Arc::new(SystemEnv::default()));
+    let (address, knows) = (port.local_addr().unwrap().to_string(), Format::PREVIOUS.known_names().into());
+    let join = JoinOptions {
+        dir: dir.to_owned(),
+        has_data: false,
+        profile: Profile { address, knows, ..Profile::default() },
+        join: vec![],
+        security: Security::Insecure,
+        env: env.clone(),
+    };
+    let disk = Arc::new(SimVfs::new(1));
+    let log = RaftLog::open(disk.clone(), Path::new("/log"), LogOptions::default()).unwrap();
+    let inbox = Inbox { vfs: disk, dir: "/inbox".into() };
+    let net = Net::new(net::enter(&join, &port).await.unwrap(), &join, inbox.clone()).unwrap();
+    let (transport, timeouts) = (net.clone(), Default::default());
+    let network = Some(Network { transport, inbox, replace_after: REPLACE_AFTER, timeouts });
+    let engine = Arc::new(MemEngine::new().into());
+    let member = Node::start(NodeOptions { network, ..NodeOptions::default() }, engine, log, env).unwrap();
+    net.serve(&member, port, Box::new(NoClients));
+    member
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_what_the_previous_release_cannot_read_waits_for_the_format() {
-    let disk = Arc::new(SimVfs::new(1));
-    let log = RaftLog::open(disk.clone(), Path::new("/log"), LogOptions::default()).unwrap();
-    let (transport, inbox) = (Arc::new(Idle), Inbox { vfs: disk, dir: "/inbox".into() });
-    let network =
-        Some(Network { transport, inbox, replace_after: REPLACE_AFTER, timeouts: Default::default() });
-    let (engine, env) = (Arc::new(MemEngine::new().into()), Arc::new(SystemEnv::default()));
-    let member = Node::start(NodeOptions { network, ..NodeOptions::default() }, engine, log, env).unwrap();
-    comes("the lease", || {
-        member.liveness().tick();
-        member.leader().is_some()
-    })
-    .await;
+    let dir = tempfile::tempdir().unwrap();
+    let member = member_of_previous_format(dir.path()).await;
+    comes("its format", || member.leader().is_some() && member.format() == Format::PREVIOUS).await;
     let db = TxnDb::new(member.leader().unwrap(), Limits::default()).unwrap();
-    assert!(db.format() < Format::CURRENT);
     let node = sql::start(db, options(Arc::new(SingleNode))).await.unwrap();
 
-    let mut client = Client::with(&node, &sessions(), "postgres", &[("phantom.postgres_version", "18")]);
+    let mut client = Client::new(&node, &sessions(), "postgres");
+    client.rows("SET phantom.postgres_version = 18").await;
     client.rows("CREATE TABLE t (r int4range, v text, EXCLUDE USING gist (r WITH &&))").await;
     client.rows("INSERT INTO t VALUES ('[1,2)', repeat('x', 100000)); SELECT pg_commit_mark('a')").await;
     for refused in [

@@ -13,7 +13,6 @@ use jiff::Timestamp;
 use rand::prelude::*;
 use schema::DatabaseState;
 use sql::catalog::store::{abandoned_records, read_abandoned};
-use std::sync::Arc;
 use storage::Ts;
 use tokio_postgres::Client;
 
