@@ -280,7 +280,10 @@ impl Cluster {
         let (live, voters) = (metrics.count("phantomdb_nodes_live")?, metrics.count("phantomdb_voters")?);
         let lag = metrics.values("phantomdb_replication_lag_entries").fold(0.0, f64::max);
         let is_spread = self.members[leader].node.arguments.iter().any(|argument| argument == SPREAD_ALWAYS);
-        if is_spread && self.total("phantomdb_gateway")? != count - 1 {
+        // During an upgrade, a new node is no gateway of an old leader.
+        let is_mixed =
+            self.members.iter().any(|member| member.node.binary != self.members[leader].node.binary);
+        if is_spread && !is_mixed && self.total("phantomdb_gateway")? != count - 1 {
             return Err(LaunchError::Failed("not all followers are gateways".into()));
         }
         if live == count && voters == voters_of(count) && lag <= CAUGHT_UP_ENTRIES {
