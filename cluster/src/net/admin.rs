@@ -136,6 +136,7 @@ impl Net {
         {
             return Err(Rejection::Unreachable { address: profile.address, why: error.to_string() });
         }
+        self.raise_format(leader).await.map_err(later)?;
         let _only_one = self.changing.lock().await;
         self.check_profile(leader.members(), &profile)?;
         self.check_member(node, start)?;

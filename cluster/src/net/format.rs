@@ -59,9 +59,9 @@ impl Net {
             .inspect_err(|rejection| self.heed(rejection))
     }
 
-    /// Checks a node that joins or announces its start. The caller holds `changing`.
+    /// Checks a node that joins or announces its start. The caller has raised the format, and holds `changing`.
     pub(super) fn check_profile(&self, members: &Members, profile: &Profile) -> Result<(), Rejection> {
-        check_reads(members.format().max(Format::PREVIOUS), profile.format(), &profile.version)
+        check_reads(members.format(), profile.format(), &profile.version)
     }
 
     /// Checks the other end of a connection. If that is too old for a rolling upgrade and the cluster is still its own, this node is

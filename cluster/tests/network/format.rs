@@ -77,14 +77,34 @@ fn a_new_cluster_takes_no_old_node_and_no_cluster_takes_an_older_one() {
     }
 }
 
-/// Sends a hello as release 0.1.0 does, and returns the answer.
-fn greet_without_protobuf(machine: &Machine, caller: &Value) -> Value {
+/// Sends a hello without a format, and returns the answer.
+fn greet(machine: &Machine, hello: &Value) -> Vec<u8> {
     let mut socket = TcpStream::connect(machine.address()).unwrap();
     socket.write_all(b"PHANTOM\x02\0\0\0\0\0\0\0\0\0").unwrap();
     socket.read_exact(&mut [0; PREAMBLE_BYTES]).unwrap();
-    let hello = json!({"version": "0.1.0", "purpose": "Request", "caller": caller});
     write_message(&mut socket, hello.to_string().as_bytes()).unwrap();
-    serde_json::from_slice(&read_message(&mut socket).unwrap()).unwrap()
+    read_message(&mut socket).unwrap()
+}
+
+fn greet_without_protobuf(machine: &Machine, caller: &Value) -> Value {
+    let hello = json!({"version": "0.1.0", "purpose": "Request", "caller": caller});
+    serde_json::from_slice(&greet(machine, &hello)).unwrap()
+}
+
+#[test]
+fn a_node_exits_if_a_member_still_runs_the_older_release_that_it_has_announced() {
+    let mut machine = Machine::at(Proxy::start());
+    machine.start(OLDER, None).unwrap();
+    let member =
+        comes("its record", || machine.node().members().get(NodeId(1)).filter(|it| it.start.count > 0));
+    let is_refused = |start: Value| {
+        let caller = json!({"Node": {"id": 1, "address": "", "start": start, "to": null}});
+        let hello = json!({"version": "0.2.0", "purpose": "Request", "caller": caller, "protobuf": true});
+        String::from_utf8_lossy(&greet(&machine, &hello)).contains(PROCEDURE)
+    };
+    assert!(!is_refused(json!({"count": 9, "nonce": 0})), "it may have restarted with another binary");
+    assert!(is_refused(json!(member.start)));
+    assert!(run(machine.net().expelled()).to_string().contains(PROCEDURE));
 }
 
 #[test]
