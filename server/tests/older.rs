@@ -1,14 +1,12 @@
 //! Data directories of earlier builds, stored in `older/` with what those builds returned (`make.sh` shows how). This one opens
 //! them whole and returns the same. The same holds for their backups (`make-backup.sh`).
 
+mod a1e1434e;
 mod bindings;
-mod collated;
-mod gin;
-mod gist;
+mod indexes;
 pub(crate) mod partitions;
-mod ranges;
-mod sagas;
-mod stale_indexes;
+pub(crate) mod sagas;
+pub(crate) mod stale_indexes;
 mod virtual_columns;
 
 use crate::support::{connect, options};
@@ -43,15 +41,19 @@ fn fixtures() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/older")
 }
 
-fn unpack(name: &str, into: &Path) {
+pub(crate) fn unpack(name: &str, into: &Path) {
     let archive = fixtures().join(format!("{name}.tar.gz"));
     let status = Command::new("tar").arg("-xzf").arg(archive).arg("-C").arg(into).status().unwrap();
     assert!(status.success());
 }
 
-/// Whether the data of an unpacked fixture requires a feature.
-fn has_feature(unpacked: &Path, name: &str) -> bool {
-    fs::read_to_string(unpacked.join("data/FEATURES")).is_ok_and(|features| features.contains(name))
+/// Restores the whole cluster from the `backups` of an unpacked fixture, and returns the new data directory.
+async fn restored(unpacked: &Path, passphrase_file: Option<String>) -> PathBuf {
+    let (from, data) = (unpacked.join("backups").display().to_string(), unpacked.join("restored"));
+    let (data_dir, keys) = (data.clone(), Default::default());
+    let restore = Restore { nodes: None, from, to: None, backup: None, passphrase_file, data_dir, keys };
+    server::backups::restore::run(restore).await.unwrap();
+    data
 }
 
 /// The names of the fixtures with a suffix; at least one.
@@ -85,19 +87,8 @@ async fn backups_of_earlier_builds_are_restored() {
     for name in names(".backups.tar.gz") {
         let dir = tempfile::tempdir().unwrap();
         unpack(&format!("{name}.backups"), dir.path());
-        let [from, passphrase, data] =
-            ["backups", "passphrase", "data"].map(|name| dir.path().join(name).display().to_string());
-        let restore = Restore {
-            nodes: None,
-            from,
-            to: None,
-            backup: None,
-            passphrase_file: Some(passphrase),
-            data_dir: data.clone().into(),
-            keys: Default::default(),
-        };
-        server::backups::restore::run(restore).await.unwrap();
-        let server = Server::start(&options(data.as_ref()).load().unwrap()).await.unwrap();
+        let data = restored(dir.path(), Some(dir.path().join("passphrase").display().to_string())).await;
+        let server = Server::start(&options(&data).load().unwrap()).await.unwrap();
         assert_results("d27c04f", &connect(&server).await).await;
         server.shutdown().await.unwrap();
     }
@@ -111,39 +102,11 @@ async fn directories_of_earlier_builds_return_the_same_results() {
         let server = Server::start(&options(dir.path()).load().unwrap()).await.unwrap();
         let client = connect(&server).await;
         assert_results(&name, &client).await;
-        // The catalog's features are recorded now, so the older builds can no longer open the directory.
-        let file = |name| fs::read_to_string(dir.path().join(name)).unwrap();
-        assert_eq!(file("STORE"), "phantomdb-store 2\n");
-        let features = file("FEATURES");
-        assert!(
-            features.contains("row-security ") && features.contains("exclusion-constraints "),
-            "{features}"
-        );
+        // Older releases can no longer open the directory.
+        assert_eq!(fs::read_to_string(dir.path().join("STORE")).unwrap(), "phantomdb-store 3\n");
         drop(client);
         server.shutdown().await.unwrap();
     }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_directory_with_a_feature_of_a_later_build_is_rejected() {
-    let dir = tempfile::tempdir().unwrap();
-    let config = options(dir.path()).load().unwrap();
-    let server = Server::start(&config).await.unwrap();
-    let client = connect(&server).await;
-    let file = |name| fs::read_to_string(dir.path().join(name)).unwrap();
-    let version = env!("CARGO_PKG_VERSION");
-    client.batch_execute("create table t (a int); alter table t enable row level security").await.unwrap();
-    assert_eq!(
-        (file("STORE"), file("FEATURES")),
-        ("phantomdb-store 2\n".into(), format!("locales {version}\nrow-security {version}\n"))
-    );
-    drop(client);
-    server.shutdown().await.unwrap();
-    Server::start(&config).await.unwrap().shutdown().await.unwrap();
-    fs::write(dir.path().join("FEATURES"), file("FEATURES") + "time-travel 9.9\n").unwrap();
-    let rejected = Server::start(&config).await.err().unwrap().to_string();
-    let expected = format!("time-travel, written by PhantomDB 9.9, which this PhantomDB {version}");
-    assert!(rejected.contains(&expected), "{rejected}");
 }
 
 /// Without the check, a body gets into the catalog as it did in version 0.1.

@@ -9,7 +9,7 @@
 //! 5. `saga_runner::env` is where that happens: a step in SQL commits together with its line in the log. A `call` of an external system
 //!    has a line before and one after it, and the same key at every attempt.
 //!
-//! `export` writes definitions as SQL. `upgrade` converts the tables of older builds.
+//! `export` writes definitions as SQL.
 //! `values` writes and reads what steps hand to each other. `wait` lets a client wait for the end.
 
 pub mod call;
@@ -19,7 +19,6 @@ mod export;
 pub(crate) mod functions;
 pub(crate) mod log;
 pub(crate) mod store;
-pub(crate) mod upgrade;
 pub(crate) mod values;
 mod wait;
 

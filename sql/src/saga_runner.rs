@@ -16,7 +16,6 @@ use env::DatabaseEnv;
 use futures::FutureExt;
 use pool::Pool;
 use sql_catalog::catalog::sagas::SAGA_SCHEMA;
-use sql_catalog::privilege::system::reject_untrusted;
 use sql_runtime::access::ExecContext;
 use sql_runtime::node::{Sagas, SqlNode};
 use sql_state::shared::Sessions;
@@ -121,9 +120,11 @@ impl Runner {
         }
     }
 
-    /// Whether a database is there and has had a saga.
+    /// Whether a database is there, and has the tables of sagas in the current format.
     fn has_sagas(&self, database: Oid) -> bool {
-        self.node.catalog.snapshot(database).is_some_and(|catalog| catalog.schema(SAGA_SCHEMA).is_some())
+        let catalog = self.node.catalog.snapshot(database);
+        catalog
+            .is_some_and(|catalog| catalog.schema(SAGA_SCHEMA).is_some() && !catalog.has_unmigrated_sagas())
     }
 
     /// Claims the due sagas of a database. Returns when the next one is due.
@@ -259,7 +260,6 @@ impl Runner {
     }
 
     async fn execute_query(&self, query: RunnerQuery, cx: &mut ExecContext<'_>) -> Result<QueryResult> {
-        reject_untrusted(cx.txn.catalog().snapshot())?;
         let owner = self.owner;
         Ok(match query {
             RunnerQuery::FreeOrphans => {

@@ -11,7 +11,7 @@
 //!
 //! Files:
 //! - `lifecycle`: the session itself; `role`: who it acts as; `alone`: transactions of the server itself;
-//!   `serialize`: the state for session migration.
+//!   `migration`: those that convert the data of older releases; `serialize`: the state for session migration.
 //! - `simple`, `extended`, `call`, `copy`: the protocols. `statements`, `portals`: what they keep by name.
 //! - `execute`: from a statement to its rows, with `plan_cache` and `shared_plans`, `admission` (its queue), `tables` (their
 //!   locks) and `job`; `run`: values on the wire. `shipping`: the same on a follower.
@@ -38,6 +38,7 @@ mod extended;
 mod job;
 mod lifecycle;
 mod logged;
+pub(crate) mod migration;
 mod plan_cache;
 pub mod portals;
 mod quick_runs;

@@ -1,10 +1,6 @@
-//! Puts the layers of a node together. `migration`, `upgrades`: what it does to the tables of older builds first.
+//! Puts the layers of a node together.
 
-mod indexes;
-mod migration;
-mod sagas;
-mod upgrades;
-
+use crate::session::migration;
 use crate::{commit_mark, distributed, replication};
 use futures::future::BoxFuture;
 use sql_ddl::jobs;
@@ -20,9 +16,9 @@ pub fn start(db: Arc<TxnDb>, options: SqlOptions) -> BoxFuture<'static, Result<A
     Box::pin(async move {
         let engine = Engine::new(&options.memory, sql_batch::with_planner)?;
         let node = SqlNode::load(db, options, engine).await?;
+        migration::before_gateways(&node).await;
         distributed::resume_gateways(&node).await?;
-        migration::run(&node).await;
-        upgrades::run(&node).await;
+        migration::at_start(&node).await?;
         replication::retention::start(&node).await?;
         jobs::start(&node);
         sql_batch::columnar::start(&node)?;

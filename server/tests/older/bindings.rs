@@ -3,23 +3,25 @@
 use crate::support::{connect, one, options, query_rows, start};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn expressions_get_their_bindings_at_a_rename() {
+async fn expressions_get_their_bindings() {
     let dir = tempfile::tempdir().unwrap();
     super::unpack("bindings/fixture", dir.path());
     let data = dir.path().join("data");
-    let has_feature = || std::fs::read_to_string(data.join("FEATURES")).unwrap().contains("renamed-objects");
     let server = start(options(&data)).await;
     let client = connect(&server).await;
     let insert = "insert into sale default values returning code || word";
     assert_eq!(one(&client, insert).await, "A1soft");
     assert!(query_rows(&client, "alter table known drop code").await.is_err());
-    query_rows(&client, "create table fresh (word text default 'soft'::tone)").await.unwrap();
-    assert!(!has_feature());
+    for object in ["sequence ticket", "type tone", "collation plain"] {
+        assert!(
+            query_rows(&client, &format!("drop {object}")).await.unwrap_err().starts_with("2BP01"),
+            "{object}"
+        );
+    }
 
     let renames = "alter sequence ticket rename to token; alter type tone rename to volume;
                    alter type span rename attribute low to first; alter collation plain rename to bytewise";
     query_rows(&client, renames).await.unwrap();
-    assert!(has_feature());
     assert_eq!(one(&client, insert).await, "A2soft");
     assert_eq!(one(&client, "select distinct lows::text from lows").await, "(1,token)");
     drop(client);
@@ -27,7 +29,7 @@ async fn expressions_get_their_bindings_at_a_rename() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn expressions_without_bindings_ignore_the_search_path() {
+async fn bound_expressions_ignore_the_search_path() {
     let dir = tempfile::tempdir().unwrap();
     super::unpack("bindings/fixture", dir.path());
     let server = start(options(&dir.path().join("data"))).await;
@@ -60,6 +62,9 @@ async fn names_that_were_not_recorded_keep_their_meaning() {
     assert_eq!(one(&client, "insert into app.document values ('dogs') returning words").await, "'dog':1");
     let refused = query_rows(&client, "insert into app.document values ('Open')").await;
     assert_eq!(refused.unwrap_err(), "P0001 refused");
+    assert!(
+        query_rows(&client, "reset role; drop function app.loud").await.unwrap_err().starts_with("2BP01")
+    );
     drop(client);
     server.shutdown().await.unwrap();
 }

@@ -2,7 +2,6 @@
 
 use super::{fixtures, results_of};
 use crate::support::{connect, connect_to, one, options, query_rows, start};
-use server::cli::Restore;
 use server::start::Server;
 use std::fs;
 use std::time::Duration;
@@ -85,7 +84,6 @@ async fn a_directory_is_migrated_when_it_is_opened() {
     waits_for_the_prepared_transaction(&server, "commit", committed).await;
     client.batch_execute("create database fresh").await.unwrap();
     assert_eq!(one(&connect_to(&server, "fresh").await, "select k from seed_1").await, "1");
-    assert!(fs::read_to_string(data.join("FEATURES")).unwrap().contains("families-of-tables "));
     drop(client);
     server.shutdown().await.unwrap();
 }
@@ -93,17 +91,7 @@ async fn a_directory_is_migrated_when_it_is_opened() {
 #[tokio::test(flavor = "multi_thread")]
 async fn so_is_a_whole_backup() {
     let dir = unpacked();
-    let (from, data) = (dir.path().join("backups").display().to_string(), dir.path().join("restored"));
-    let restore = Restore {
-        nodes: None,
-        from,
-        to: None,
-        backup: None,
-        passphrase_file: None,
-        data_dir: data.clone(),
-        keys: Default::default(),
-    };
-    server::backups::restore::run(restore).await.unwrap();
+    let data = super::restored(dir.path(), None).await;
     let server = start(options(&data)).await;
     is_migrated(&connect(&server).await).await;
     let as_it_was = "ledger_low|1|100 ledger_low|2|200 ledger_high|11|300";

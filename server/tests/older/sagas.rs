@@ -13,7 +13,7 @@ async fn as_role(client: &Client, role: &str, sql: &str) -> String {
     result.map_or_else(|error| error[..5].to_owned(), |rows| rows.join(" "))
 }
 
-async fn assert_upgraded(client: &Client) {
+pub(crate) async fn assert_upgraded(client: &Client) {
     let rows = async |sql: &str| query_rows(client, sql).await.unwrap().join(" ");
     assert_eq!(
         rows("select schemaname, name, owner, acl from pg_saga_definitions order by name").await,
@@ -61,14 +61,13 @@ async fn a_directory_and_a_restored_database_lose_the_grants_and_keep_the_sagas(
         format!("restore database postgres as copy from '{}'", dir.path().join("backups").display());
     query_rows(&client, &restore).await.unwrap();
     let copy = connect_to(&server, "copy").await;
-    becomes(&copy, "select count(*) from pg_saga_definitions", "3").await;
     assert_upgraded(&copy).await;
     drop((client, copy));
     server.shutdown().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn sagas_run_and_their_tables_reject_writes_while_the_upgrade_waits() {
+async fn sagas_pause_while_the_migration_waits_for_a_prepared_transaction() {
     let dir = tempfile::tempdir().unwrap();
     super::unpack("sagas/fixture", dir.path());
     let server = start(options(&dir.path().join("data"))).await;
@@ -77,15 +76,14 @@ async fn sagas_run_and_their_tables_reject_writes_while_the_upgrade_waits() {
         ("select count(*) from pg_saga_definitions", "select saga_start('plain', row(), 'key')");
     assert_eq!(one(&client, defined).await, "0");
     assert_eq!(as_role(&client, "app", "update pg_saga.saga set role = 10").await, "42501");
-    let first = as_role(&client, "app", keyed).await;
-    assert_eq!(as_role(&client, "loader", keyed).await, "23505");
-    becomes(&client, UNFINISHED, "0").await;
+    for sql in [keyed, "drop saga if exists plain"] {
+        assert_eq!(as_role(&client, "app", sql).await, "55000", "{sql}");
+    }
 
     query_rows(&client, "commit prepared 'undecided'").await.unwrap();
     becomes(&client, defined, "1").await;
     assert_eq!(one(&client, "select saga_start('plain', row(), 'prepared')").await, "1");
-    assert_eq!(as_role(&client, "app", keyed).await, first);
-    as_role(&client, "loader", keyed).await;
+    assert_ne!(as_role(&client, "app", keyed).await, as_role(&client, "loader", keyed).await);
     becomes(&client, "select count(*) from pg_sagas where state = 'completed'", "3").await;
     drop(client);
     server.shutdown().await.unwrap();

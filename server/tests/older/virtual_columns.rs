@@ -17,9 +17,7 @@ async fn a_stored_virtual_column_keeps_its_index_and_the_cluster_its_locale() {
                  alter table child inherit item";
     assert!(query_rows(&client, child).await.unwrap_err().starts_with("42804"));
 
-    assert!(!super::has_feature(dir.path(), "virtual-columns"));
     run(&client, "alter table item add thrice int generated always as (id * 3) virtual").await;
-    assert!(super::has_feature(dir.path(), "virtual-columns"));
     assert_eq!(one(&client, "select item::text from item where id = 2").await, "(2,4,6)");
 
     run(&client, "create database later").await;

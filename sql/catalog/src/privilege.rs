@@ -6,7 +6,6 @@
 //! - `need`: what a bound statement needs. It is checked once, when the statement is planned; a plan is
 //!   good for one role and one catalog version, so running it checks nothing.
 //! - `as_of`: the privileges of its timestamp, which a historical read needs too.
-//! - `system`: what older builds let roles attach to the server's own tables.
 //! - `disclosure`: what diagnostic output may show. `builtin`: lists of the system catalogs. `item`: `aclitem` as text.
 
 pub mod acl;
@@ -19,7 +18,6 @@ pub mod item;
 pub mod member;
 pub mod need;
 pub mod object;
-pub mod system;
 
 pub use builtin::{builtin_acl, extension_acl};
 pub use disclosure::is_subject;

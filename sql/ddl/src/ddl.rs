@@ -21,7 +21,7 @@
 //! - `catalog_write`: UPDATE and DELETE on system catalogs.
 //! - `large_object`: what these statements do to large objects.
 //! - `template`: copies of databases; `restore`: databases and tables from backups; `duplicate`: what the two share.
-//! - `migrate`: partitioned tables of older builds get the current storage layout.
+//! - `migrate`: converts the data of older releases.
 //! - `temporary`: the session's own schema. `saga`: names, owners and privileges of sagas.
 
 mod absent;
@@ -61,7 +61,7 @@ mod large_object;
 mod like;
 mod logged;
 mod method;
-mod migrate;
+pub mod migrate;
 mod names;
 mod online;
 mod operator;
@@ -107,9 +107,7 @@ mod volatility;
 pub use catalog_write::write_catalog;
 pub use database::is_builtin_template;
 pub use index::described as described_index;
-pub use index::reindex::rebuild_index;
 pub use language::require_usage as require_language;
-pub use migrate::migrate;
 pub use restore::database_scope;
 pub use schema::create_own as create_own_schema;
 pub use statement::run_plan;

@@ -18,7 +18,6 @@
 //! was in the rows; `shadow_table`: the table as an ALTER TABLE that is in progress will leave it; `violation`: errors for rows
 //! that break a constraint; `stats`: what is counted of its reads and writes; `partitions`: which partition takes a row;
 //! `columnar`: what it wants of its columnar copy; `path_column`: parts of jsonb values as columns.
-//! `stale_index`: indexes that an older build has filled by other rules.
 //!
 //! `capture` has what logical replication asks of writers.
 
@@ -38,7 +37,6 @@ mod partitions;
 mod path_column;
 mod path_index;
 mod shadow_table;
-pub mod stale_index;
 mod stats;
 mod system;
 mod value;
@@ -50,9 +48,8 @@ pub use codec::TableCodec;
 pub use codec::{RowEncoder, layout_columns};
 pub use collated::{InexactKey, is_collated};
 pub use columnar::{Columnar, ColumnarFormat};
-pub use covering::can_store_included;
 pub use exclusion::Exclusion;
-pub use index::{Entries, Entry, IndexCodec, IndexPart, IndexSource};
+pub use index::{Entries, Entry, IndexCodec, IndexPart, IndexSource, for_build};
 pub(crate) use index_expr::IndexExpr;
 pub use inverted::{
     BoxSearch, DistanceSearch, Inverted, InvertedColumn, NearestCell, Operator, RangeSearch, Search, Side,

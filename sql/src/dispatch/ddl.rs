@@ -42,7 +42,7 @@ async fn define(statement: &DdlPlan, params: &[Datum], cx: &mut ExecContext<'_>)
         cx.txn.check_writable(format_args!("{tag}"))?;
     }
     if names_saga(&statement.body) {
-        saga::upgrade::complete(cx).await?;
+        cx.txn.catalog().snapshot().reject_unmigrated_sagas()?;
     }
     if let Body::OwnDdl(definition) = &statement.body
         && let DdlStatement::CreateSaga(create) = &**definition

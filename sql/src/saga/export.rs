@@ -1,7 +1,6 @@
 //! `saga_export`: definitions as an SQL script. `pg_dump` knows no sagas.
 
 use sql_bind::bind::Names;
-use sql_catalog::catalog::sagas::is_upgraded;
 use sql_catalog::catalog::{AclItem, SagaDescriptor};
 use sql_catalog::privilege::member::{READ_ALL_DATA, has_privileges_of};
 use sql_runtime::access::ExecContext;
@@ -17,10 +16,6 @@ use super::functions::current;
 /// of them or may read all data.
 pub(super) async fn script(name: Datum, caller: &SessionInfo, cx: &mut ExecContext<'_>) -> Result<String> {
     let catalog = cx.txn.catalog().shared().clone();
-    if !is_upgraded(&catalog) {
-        let message = "sagas cannot be exported until the upgrade of this database is complete";
-        return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message));
-    }
     let names = Names { catalog: &catalog, session: caller };
     let mut sagas = match &name {
         Datum::Text(name) => vec![names.find_saga(name)?],

@@ -5,14 +5,13 @@ use super::define::plan_text;
 use super::definition::Definition;
 use super::store::{Fields, int8, oid, run_query, text, timestamp};
 use super::values::Values;
-use super::{export, upgrade, wait};
+use super::{export, wait};
 use futures::future::BoxFuture;
 use sql_bind::bind::Names;
-use sql_catalog::catalog::sagas::{SAGA_SCHEMA, is_upgraded, no_saga};
+use sql_catalog::catalog::sagas::{SAGA_SCHEMA, no_saga};
 use sql_catalog::catalog::{SagaDescriptor, schema_name};
 use sql_catalog::privilege::Object;
 use sql_catalog::privilege::member::has_privileges_of;
-use sql_catalog::privilege::system::reject_untrusted;
 use sql_runtime::access::ExecContext;
 use sql_state::info::effects::Effect;
 use sql_state::info::{SessionInfo, running_step};
@@ -30,32 +29,6 @@ const PLAN: Oid = Oid(15_025);
 const EXPORT: Oid = Oid(15_028);
 const WAIT: Oid = Oid(15_029);
 
-/// The statements that depend on the layout of the tables.
-pub(super) struct Statements {
-    /// The current version, by name and scope.
-    pub(super) current: &'static str,
-    /// Adds a saga unless its idempotency key is taken.
-    pub(super) start: &'static str,
-    /// The saga that has the key, and its role; by name, key, scope and role.
-    pub(super) started: &'static str,
-}
-
-const STATEMENTS: Statements = Statements {
-    current: "SELECT id FROM pg_saga.definition WHERE name = $1 AND scope = $2 AND is_current",
-    start: "INSERT INTO pg_saga.saga
-            (definition, name, idempotency_key, args, role, state, next_run, deadline, started, scope, schemaname)
-        VALUES ($1, $2, $3, $4::jsonb, $5, 'running', $6, $7, $6, $8, $9)
-        ON CONFLICT (name, idempotency_key, scope, role) DO NOTHING RETURNING id, role",
-    started: "SELECT id, role FROM pg_saga.saga
-        WHERE name = $1 AND idempotency_key = $2 AND scope = $3 AND role = $4",
-};
-
-impl Statements {
-    fn of(cx: &ExecContext<'_>) -> &'static Statements {
-        if is_upgraded(cx.txn.catalog().snapshot()) { &STATEMENTS } else { &upgrade::OLD_STATEMENTS }
-    }
-}
-
 /// Calls one of the saga functions.
 pub(crate) fn call<'c>(
     function: Oid,
@@ -69,7 +42,7 @@ pub(crate) fn call<'c>(
 async fn evaluate(function: Oid, args: Vec<Datum>, cx: &mut ExecContext<'_>) -> Result<Datum> {
     let caller = cx.info.clone();
     let info = caller.as_server();
-    reject_untrusted(cx.txn.catalog().snapshot())?;
+    cx.txn.catalog().snapshot().reject_unmigrated_sagas()?;
     let outer = cx.txn.outer_statement();
     let mut args = args.into_iter();
     let mut next = || args.next().unwrap_or(Datum::Null);
@@ -105,10 +78,6 @@ fn required_text(value: Datum, what: &str) -> Result<String> {
 /// The saga of that name; 42501 without EXECUTE on it.
 fn executable(name: &str, caller: &SessionInfo, cx: &ExecContext<'_>) -> Result<SagaDescriptor> {
     let catalog = cx.txn.catalog().snapshot();
-    if !is_upgraded(catalog) {
-        // Such sagas are only rows, and open to every role.
-        return Ok(SagaDescriptor { name: name.to_owned(), ..Default::default() });
-    }
     let saga = Names { catalog, session: caller }.find_saga(name)?;
     Object::saga(saga).require(catalog, caller.role, Privileges::EXECUTE, &saga.name)?;
     Ok(saga.clone())
@@ -120,11 +89,8 @@ pub(super) async fn current(
     cx: &mut ExecContext<'_>,
 ) -> Result<(i64, Arc<Definition>)> {
     let key = [text(Some(&saga.name)), oid(saga.scope)];
-    let row = run_query(Statements::of(cx).current, &key, cx)
-        .await?
-        .rows
-        .pop()
-        .ok_or_else(|| no_saga(&saga.name))?;
+    let select = "SELECT id FROM pg_saga.definition WHERE name = $1 AND scope = $2 AND is_current";
+    let row = run_query(select, &key, cx).await?.rows.pop().ok_or_else(|| no_saga(&saga.name))?;
     let id = Fields::of(row).required_number()?;
     Ok((id, definition(id, cx).await?))
 }
@@ -176,11 +142,15 @@ async fn start(
         oid(saga.scope),
         text(Some(schema_name(cx.txn.catalog().snapshot(), saga.schema))),
     ];
-    let statements = Statements::of(cx);
-    let mut rows = run_query(statements.start, &row, cx).await?.rows;
+    let insert = "INSERT INTO pg_saga.saga
+            (definition, name, idempotency_key, args, role, state, next_run, deadline, started, scope, schemaname)
+        VALUES ($1, $2, $3, $4::jsonb, $5, 'running', $6, $7, $6, $8, $9)
+        ON CONFLICT (name, idempotency_key, scope, role) DO NOTHING RETURNING id";
+    let mut rows = run_query(insert, &row, cx).await?.rows;
     if rows.is_empty() {
         let key = [text(Some(&saga.name)), text(key.as_ref()), oid(saga.scope), oid(caller.role)];
-        rows = run_query(statements.started, &key, cx).await?.rows;
+        let select = "SELECT id FROM pg_saga.saga WHERE name = $1 AND idempotency_key = $2 AND scope = $3 AND role = $4";
+        rows = run_query(select, &key, cx).await?.rows;
     } else {
         caller.effects.request(Effect::Sagas);
     }
@@ -188,9 +158,7 @@ async fn start(
         // Its transaction committed after the snapshot of this one was taken.
         SqlError::new(SqlState::SERIALIZATION_FAILURE, "could not serialize access due to concurrent update")
     })?;
-    let mut row = Fields::of(row);
-    let (id, role) = (row.required_number()?, Oid(row.required_number()?));
-    if role == caller.role { Ok(Datum::Int8(id)) } else { Err(upgrade::key_of_other_role()) }
+    Fields::of(row).required_number().map(Datum::Int8)
 }
 
 /// `saga_lock`: until the saga ends no other gets the key. A step that finds it locked is retried later.

@@ -15,7 +15,7 @@
 //! Values are stored as text (`args`: an array; `result`: an object by column), read by the types that the definition keeps.
 
 use sql_bind::bind::ParamTypes;
-use sql_catalog::catalog::sagas::SAGA_SCHEMA;
+use sql_catalog::catalog::sagas::{SAGA_SCHEMA, SAGAS_VIEW, VISIBLE_SAGAS_VIEW};
 use sql_ddl::ddl;
 use sql_plan::plan::Plans;
 use sql_runtime::access::{ExecContext, StatementResult, run_inner};
@@ -26,21 +26,6 @@ use sql_types::{Oid, Result, SqlError, SqlState};
 /// The access method of the tables that say `USING queue` below: their rows change with every step, or come and go. Tables
 /// that a database has stay as they are.
 const QUEUE_METHOD: &str = "btree";
-
-/// A barrier, as `saga_steps` is: an error in a predicate of the reader would quote a row of another role.
-pub(super) const VISIBLE_SAGAS_VIEW: &str = "CREATE VIEW pg_saga.visible_sagas WITH (security_barrier = true) AS
-    SELECT s.id, s.name, d.version, s.state, s.idempotency_key, s.role, s.next_run, s.deadline, s.started, s.ended,
-        s.schemaname
-    FROM pg_saga.saga s JOIN pg_saga.definition d ON d.id = s.definition
-    WHERE pg_has_role(s.role, 'MEMBER')";
-
-/// `error` is outside the barrier, so that only the queries that read it compute it.
-pub(super) const SAGAS_VIEW: &str = "CREATE OR REPLACE VIEW pg_saga.sagas WITH (security_barrier = false) AS
-    SELECT s.id, s.name, s.version, s.state, s.idempotency_key, pg_get_userbyid(s.role) AS started_by,
-        (SELECT t.error FROM pg_saga.step t WHERE t.saga = s.id AND t.error IS NOT NULL
-            ORDER BY t.began DESC LIMIT 1) AS error,
-        s.next_run, s.deadline, s.started, s.ended, s.schemaname
-    FROM pg_saga.visible_sagas s";
 
 const TABLES: [&str; 14] = [
     "CREATE TABLE pg_saga.definition (
@@ -119,13 +104,8 @@ pub(super) async fn ensure(cx: &mut ExecContext<'_>) -> Result<()> {
         SqlState::DUPLICATE_SCHEMA => SqlError::schema_changed(),
         _ => error,
     })?;
-    define_all(&TABLES, cx).await
-}
-
-/// Runs statements that create or alter the tables.
-pub(super) async fn define_all(statements: &[&str], cx: &mut ExecContext<'_>) -> Result<()> {
     let plans = Plans::default();
-    for text in statements {
+    for text in TABLES {
         let text = text.replace("USING queue", &format!("USING {QUEUE_METHOD}"));
         run_inner(&plans, &Fragment::from(&*text), ParamTypes::default(), vec![], cx).await?;
     }

@@ -60,10 +60,14 @@ impl Session {
         &mut self,
         then: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T> {
+        let new_databases = self.new_databases();
         let committed = self.commit_store(then).await;
         match &committed {
             Ok(_) => self.committed(),
             Err(_) => self.rollback(),
+        }
+        if !new_databases.is_empty() && committed.is_ok() {
+            self.migrate_databases(new_databases).await;
         }
         committed
     }

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # make.sh BINARY [DIRECTORY]: objects.sql as a build of version 0.1 stores it, in fixture.tar.gz: `data`, its directory, and
 # `backups`. What that build returns for queries.sql goes to `expected`. See tests/older/partitions.rs. DIRECTORY has these
-# files; the default is the directory of this script.
+# files; the default is the directory of this script. QUERIED_DATABASE names the database of the queries.
 set -eu
 here=$(cd "${2:-$(dirname "$0")}" && pwd) binary=$1
 place=$(mktemp -d /var/tmp/phantomdb-older-XXXXXX)
@@ -32,4 +32,4 @@ tar --sort=name --owner=0 --group=0 --mtime=@0 -C .. -cf - . | gzip -9n > "$here
 
 [ -e "$here/queries.sql" ] || exit 0
 start
-ask -v ON_ERROR_STOP=0 -Ate -v VERBOSITY=sqlstate < "$here/queries.sql" > "$here/expected" 2>&1
+ask -d "${QUERIED_DATABASE:-postgres}" -v ON_ERROR_STOP=0 -Ate -v VERBOSITY=sqlstate < "$here/queries.sql" > "$here/expected" 2>&1

@@ -10,7 +10,7 @@ use cluster::proto::tasks::{self as proto, request, response};
 use futures::future::join_all;
 use sql_ann::Effort;
 use sql_catalog::cancel::CancelToken;
-use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::catalog::{CatalogSnapshot, IndexKind};
 use sql_plan::table::TableCodec;
 use sql_runtime::access::ExecContext;
 use sql_runtime::node::SqlNode;
@@ -184,7 +184,8 @@ async fn search_here(
     search: proto::VectorSearch,
 ) -> Result<proto::VectorCandidates> {
     let (Reader { node, catalog, .. }, index) = (reader, Oid(search.index));
-    let table = catalog.index(index).filter(|index| index.has_segments).map(|index| index.table);
+    let table =
+        catalog.index(index).filter(|index| index.kind() == IndexKind::Segments).map(|index| index.table);
     let codec = table.map(|table| TableCodec::of(catalog, table)).transpose()?;
     // The caller's transaction may have created the index, or rewritten the table.
     let Some(codec) =

@@ -24,8 +24,7 @@
 //! | `SQL 18` | nothing: the text has syntax or a function that came after PostgreSQL 15 |
 //! | `CATALOG 18` | nothing: its system catalogs have the columns of PostgreSQL 18 |
 //!
-//! The JSON has every `*` escaped. An expression that names no object has no comment, nor has one that an older build
-//! stored. Views keep the same lists in `StoredQuery`.
+//! The JSON has every `*` escaped. An expression that names no object has no comment. Views keep the same lists in `StoredQuery`.
 
 use super::{CatalogSnapshot, StoredRowType};
 use serde::{Deserialize, Serialize};

@@ -39,8 +39,8 @@ pub fn is_indexable_range(ty: Oid) -> bool {
     Registry::get().range(ty).is_some_and(|row| is_number_or_time(row.element))
 }
 
-/// Whether a GiST index has terms for such a column under `IndexDescriptor::version_2_entries` alone.
-pub(super) fn has_version_2_terms(class: Oid, ty: Oid) -> bool {
+/// Whether a GiST index has terms for a column that is no range.
+pub(super) fn has_gist_terms(class: Oid, ty: Oid) -> bool {
     const SHAPES: [Oid; 6] = [Oid::POINT, Oid::BOX, Oid::CIRCLE, Oid::POLYGON, Oid::CUBE, Oid::EARTH];
     const OTHERS: [Oid; 6] = [Oid::TSVECTOR, Oid::HSTORE, Oid::INT4_ARRAY, Oid::INET, Oid::CIDR, Oid::LTREE];
     class == GIST_TRGM_OPS || SHAPES.contains(&ty) || OTHERS.contains(&ty)
@@ -147,7 +147,7 @@ pub fn entries_prefix(table: &TableDescriptor, index: &IndexDescriptor) -> Vec<u
 pub fn second_prefix(table: &TableDescriptor, index: &IndexDescriptor) -> Option<Vec<u8>> {
     /// The numbers of indexes are OIDs at most, which lack this bit.
     const SECOND: u32 = 1 << 31;
-    let has_second = index.collation_keys || (index.stores_included && index.unique);
+    let has_second = index.format.is_collated() || (index.format.is_covering() && index.unique);
     has_second.then(|| table_prefix(table.storage_id, index.number | SECOND))
 }
 

@@ -89,13 +89,14 @@ impl CatalogSnapshot {
 
     /// Whether the rows of the transaction's snapshot have their entries in an index, and meet its constraint.
     pub fn is_index_readable(&self, index: &IndexDescriptor) -> bool {
-        let Some(OlderSnapshot { then, .. }) = &self.older else { return index.is_valid() };
+        let is_valid = index.is_valid() && !self.is_stale(index);
+        let Some(OlderSnapshot { then, .. }) = &self.older else { return is_valid };
         let storage = |catalog: &CatalogSnapshot| catalog.table(index.table).map(|table| table.storage_id);
         // The snapshot has no rows in newer storage.
         let has_old_rows = storage(then) == storage(self);
         let was_built =
             || then.index(index.oid).is_some_and(|old| old.is_valid() && has_same_entries(old, index));
-        index.is_valid() && (!has_old_rows || was_built())
+        is_valid && (!has_old_rows || was_built())
     }
 
     /// The table of a partition tree that was rewritten with other columns after the transaction's snapshot, or created since in
@@ -139,12 +140,7 @@ fn has_same_columns(a: &TableDescriptor, b: &TableDescriptor) -> bool {
     (a.primary_key, &a.key_columns) == (b.primary_key, &b.key_columns) && columns(a).eq(columns(b))
 }
 
-/// An index that is rebuilt gets another number, or the newest format.
+/// An index that is rebuilt gets another number. One without entries of its own may get another kind.
 fn has_same_entries(a: &IndexDescriptor, b: &IndexDescriptor) -> bool {
-    let format = |it: &IndexDescriptor| {
-        let flags =
-            [it.inverted, it.version_2_entries, it.collation_keys, it.stores_included, it.has_segments];
-        (it.number, it.expression_version, flags)
-    };
-    format(a) == format(b)
+    (a.number, a.kind()) == (b.number, b.kind())
 }

@@ -17,18 +17,20 @@ pub fn view(catalog: &CatalogSnapshot, relation: &str) -> Option<Arc<Descriptor>
     catalog.relation(catalog.schema(SAGA_SCHEMA)?, name).cloned()
 }
 
-/// False until the first step of `saga::upgrade` has run on the tables of an older build.
-pub fn is_protected(catalog: &CatalogSnapshot) -> bool {
-    !matches!(view(catalog, "pg_saga_steps").as_deref(), Some(Descriptor::View(view)) if !view.is_security_barrier())
-}
+/// This view is a barrier, as `saga_steps` is: an error in a predicate of the reader would quote a row of another role.
+pub const VISIBLE_SAGAS_VIEW: &str = "CREATE VIEW pg_saga.visible_sagas WITH (security_barrier = true) AS
+    SELECT s.id, s.name, d.version, s.state, s.idempotency_key, s.role, s.next_run, s.deadline, s.started, s.ended,
+        s.schemaname
+    FROM pg_saga.saga s JOIN pg_saga.definition d ON d.id = s.definition
+    WHERE pg_has_role(s.role, 'MEMBER')";
 
-/// False until its second step has run: until then sagas have no descriptors.
-pub fn is_upgraded(catalog: &CatalogSnapshot) -> bool {
-    let table = catalog.schema(SAGA_SCHEMA).and_then(|schema| catalog.relation(schema, "definition"));
-    table
-        .and_then(|table| catalog.table(table.oid()))
-        .is_none_or(|table| table.column_named("scope").is_some())
-}
+/// `error` is outside the barrier, so that only the queries that read it compute it.
+pub const SAGAS_VIEW: &str = "CREATE OR REPLACE VIEW pg_saga.sagas WITH (security_barrier = false) AS
+    SELECT s.id, s.name, s.version, s.state, s.idempotency_key, pg_get_userbyid(s.role) AS started_by,
+        (SELECT t.error FROM pg_saga.step t WHERE t.saga = s.id AND t.error IS NOT NULL
+            ORDER BY t.began DESC LIMIT 1) AS error,
+        s.next_run, s.deadline, s.started, s.ended, s.schemaname
+    FROM pg_saga.visible_sagas s";
 
 pub fn no_saga(name: &str) -> SqlError {
     SqlError::new(SqlState::UNDEFINED_OBJECT, format!("saga \"{name}\" does not exist"))

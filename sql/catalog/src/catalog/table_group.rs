@@ -268,7 +268,8 @@ fn key_class(ty: Oid) -> Oid {
 
 /// How an index orders `column`, if its entries begin with it.
 fn leading_order(index: &IndexDescriptor, column: i16) -> Option<ColumnOrder> {
-    let is_plain = index.has_entries() && !index.inverted && index.exclusion.is_empty();
+    let is_plain =
+        index.has_entries() && index.kind() != super::IndexKind::Inverted && index.exclusion.is_empty();
     let first = index.columns.first().filter(|first| is_plain && first.column == column)?;
     Some(ColumnOrder {
         sort: if first.descending { SortOrder::Descending } else { SortOrder::Ascending },

@@ -14,7 +14,7 @@ pub(super) use bound::readers_of_column;
 pub(super) use message::{confirm, describe, kind_word, required_by};
 pub(super) use operator_family::partitioned_by;
 use sql_catalog::catalog::sagas::SAGA_SCHEMA;
-use texts::{of_call, of_cast, of_collation, of_extension, of_type_name};
+use texts::{of_call, of_cast, of_collation, of_extension};
 
 use super::extension::member::{as_object, holder};
 use super::partition::is_in_key;
@@ -229,7 +229,6 @@ fn dependents(catalog: &CatalogSnapshot, object: Object) -> Vec<(Object, Depende
             }
             Some(Descriptor::Composite(_)) => {
                 of_type(catalog, derived::row_type(oid), &mut add);
-                of_type_name(catalog, oid, derived::row_type(oid), &mut add);
                 let typed = tables(catalog).filter(|table| table.of_type == oid);
                 typed.for_each(|table| add(Object::Whole(table.oid), DependencyKind::Use));
             }
@@ -239,7 +238,6 @@ fn dependents(catalog: &CatalogSnapshot, object: Object) -> Vec<(Object, Depende
             }
             Some(Descriptor::Type(_)) => {
                 of_type(catalog, oid, &mut add);
-                of_type_name(catalog, oid, oid, &mut add);
                 if let Some(row) = RangeRow::of_user(oid) {
                     // Neither is without the other.
                     add(

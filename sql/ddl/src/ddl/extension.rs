@@ -234,7 +234,11 @@ pub(super) async fn alter(name: &ObjectName, action: &AlterAction, cx: &mut Exec
 }
 
 /// The only update path leads to the current version.
-async fn update(extension: &ExtensionDescriptor, to: Option<&str>, cx: &mut ExecContext<'_>) -> Result<()> {
+pub(super) async fn update(
+    extension: &ExtensionDescriptor,
+    to: Option<&str>,
+    cx: &mut ExecContext<'_>,
+) -> Result<()> {
     let (name, version) = (&extension.name, &extension.version);
     let is_wanted = |known: &&Known| known.has_version(version) && to.is_none_or(|to| to == known.version);
     if let Some(known) = extension::named(name).filter(is_wanted).filter(|known| known.version != version) {
@@ -319,13 +323,11 @@ fn script_of(known: &Known) -> Result<Vec<DdlStatement>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sql_catalog::catalog::FEATURES;
-
     use sql_types::registry::extension::{ALL, lacking};
     use std::ops::Range;
 
     #[test]
-    fn objects_have_oids_of_their_own_and_a_feature() {
+    fn objects_have_oids_of_their_own() {
         let mut taken: Vec<Range<Oid>> = vec![];
         for known in ALL {
             let Some(objects) = known.objects() else { continue };
@@ -338,12 +340,6 @@ mod tests {
             let apart = |other: &Range<Oid>| other.end <= objects.start || objects.end <= other.start;
             assert!(taken.iter().all(apart), "{}", known.name);
             taken.push(objects);
-            // Older builds know this one, with fewer functions.
-            if known.name == "pgcrypto" {
-                continue;
-            }
-            let feature = format!("extension-{}", known.name);
-            assert!(FEATURES.iter().any(|known| known.name == feature), "{feature}");
         }
     }
 

@@ -10,11 +10,11 @@ use super::tablespace::assign;
 use super::{binding, change, dependency, online, rewrite, volatility};
 use sql_bind::bind::{Names, PredicateKind, bind_stored_expr, bind_stored_predicate, output_type};
 use sql_catalog::catalog::{
-    AccessMethod, Column, Descriptor, IndexColumn, IndexDescriptor, TableDescriptor, stored_functions,
+    AccessMethod, Column, Descriptor, IndexColumn, IndexDescriptor, IndexKind, TableDescriptor,
+    stored_functions,
 };
 use sql_catalog::ir::{Expr as Bound, ExprKind};
-use sql_plan::table::stale_index::required_version;
-use sql_plan::table::{can_store_included, is_collated, is_searchable};
+use sql_plan::table::{for_build, is_collated, is_searchable};
 use sql_runtime::access::ExecContext;
 use sql_syntax::keys::{index_option, unmarked};
 use sql_syntax::tablespace;
@@ -518,42 +518,27 @@ pub(super) async fn add(cx: &mut ExecContext<'_>, table: Oid, NewIndex(new): New
     partitioned::require_key(&table, &new)?;
     change::exclude_writers(cx, &table).await?;
     let oid = cx.node.next_oid().await?;
-    let mut index = IndexDescriptor {
+    let index = IndexDescriptor {
         oid,
         database: table.database,
         schema: table.schema,
         table: table.oid,
-        ..for_build(cx, &table, IndexDescriptor { number: table.next_index_number, ..new })?
+        ..for_build(
+            IndexDescriptor { number: table.next_index_number, ..new },
+            &table,
+            cx.txn.catalog().snapshot(),
+        )?
     };
-    // A new partition does not end the exact results of an older index.
-    index.has_segments &=
-        cx.txn.catalog().snapshot().index(index.parent).is_none_or(|parent| parent.has_segments);
-    let (has_entries, has_segments) = (index.has_entries(), index.has_segments);
+    let (has_entries, kind) = (index.has_entries(), index.kind());
     table.next_index_number += 1;
     change::create(cx, Descriptor::Index(index)).await?;
     change::replace(cx, Descriptor::Table(table.clone())).await?;
     if has_entries {
         rewrite::fill_index(cx, &table, oid).await?;
-    } else if has_segments {
+    } else if kind == IndexKind::Segments {
         Box::pin(vector::build(cx, &table, oid)).await?;
     }
     Ok(oid)
-}
-
-/// The descriptor of an index that is about to be filled. Locks out the builds that would compute other entries for it.
-pub(super) fn for_build(
-    cx: &ExecContext<'_>,
-    table: &TableDescriptor,
-    index: IndexDescriptor,
-) -> Result<IndexDescriptor> {
-    let catalog = cx.txn.catalog().snapshot();
-    let mut index = index.rebuilt(table, catalog);
-    index.collation_keys = is_collated(&index, table, catalog)?;
-    index.stores_included = can_store_included(&index);
-    if let Some((_, feature)) = required_version(&index, table, catalog)? {
-        cx.node.options.requirements.require(feature)?;
-    }
-    Ok(index)
 }
 
 /// Gives collation keys to the indexes that get their first linguistic collation when a table's rows are rewritten as `new`.
@@ -564,9 +549,9 @@ pub(super) async fn add_collation_keys(
     new: &TableDescriptor,
 ) -> Result<()> {
     let catalog = cx.txn.catalog().shared().clone();
-    for index in catalog.indexes_of(old.oid).filter(|index| !index.collation_keys) {
+    for index in catalog.indexes_of(old.oid).filter(|index| !index.format.is_collated()) {
         if !is_collated(index, old, &catalog)? && is_collated(index, new, &catalog)? {
-            let index = IndexDescriptor { collation_keys: true, ..index.clone() };
+            let index = IndexDescriptor { format: index.format.collated(true), ..index.clone() };
             change::replace(cx, Descriptor::Index(index)).await?;
         }
     }

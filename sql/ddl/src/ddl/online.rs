@@ -3,8 +3,9 @@
 //! shadow table.
 
 use sql_catalog::catalog::{
-    Descriptor, IndexDescriptor, IndexState, Persistence, ShadowTableDescriptor, TableDescriptor,
+    Descriptor, IndexDescriptor, IndexKind, IndexState, Persistence, ShadowTableDescriptor, TableDescriptor,
 };
+use sql_plan::table::for_build;
 use sql_runtime::access::{ExecContext, Steps, TableReader};
 use sql_state::shared::{JobKind, JobRecord};
 use sql_types::{Oid, Result};
@@ -30,7 +31,7 @@ pub(super) async fn suits(
 /// Whether a job could build the index.
 pub(super) fn may(cx: &ExecContext<'_>, table: &TableDescriptor, index: &IndexDescriptor) -> bool {
     let index = index.clone().rebuilt(table, cx.txn.catalog().snapshot());
-    may_take_steps(cx, table) && (index.has_access_path() || index.has_segments)
+    may_take_steps(cx, table) && index.kind() != IndexKind::Unsearchable
 }
 
 /// Whether a change of the table may go on after its transaction.
@@ -109,7 +110,7 @@ async fn begin(
         table: table.oid,
         state: IndexState::WriteOnly,
         // To take the table's next number would change the table, and fail those who are writing it.
-        ..super::index::for_build(cx, table, IndexDescriptor { number: oid.0, ..new })?
+        ..for_build(IndexDescriptor { number: oid.0, ..new }, table, cx.txn.catalog().snapshot())?
     };
     change::create(cx, Descriptor::Index(index)).await?;
     start(cx, table, JobRecord { id: oid, ..job })

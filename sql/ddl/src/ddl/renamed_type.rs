@@ -1,17 +1,16 @@
-//! Updates stored expressions and queries after a rename. Those that name the object are bound in the catalog as it was: they
-//! get the bindings that they lack because an older build stored them, and a flag that keeps such builds from reading them. An
-//! enum's label is a part of values: literals and partition bounds get the new one. Row literals follow their type's
-//! attributes in the same way, and qualified calls follow an extension to its new schema.
+//! Updates stored expressions and queries after a rename. Those that name the object are bound in the catalog as it was, and record
+//! what the old name means. An enum's label is a part of values: literals and partition bounds get the new one. Row literals follow
+//! their type's attributes in the same way, and qualified calls follow an extension to its new schema.
 
 use super::composite::holds;
 use super::respell::Edits;
+use super::stored::{for_each_text, queries_of};
 use sql_bind::bind::{Mentions, TextKind, mentions, stored_mentions};
 use sql_catalog::catalog::store::encode;
 use sql_catalog::catalog::stored_text::may_have_row_literal;
 use sql_catalog::catalog::{
     Bindings, CatalogSnapshot, Column, Descriptor, EXTENSION_KEY, FunctionDescriptor, Partition,
-    PartitionBound, RangeEdge, SCHEMA_KEY, StoredQuery, TableDescriptor, TypeDefinition, TypeDescriptor,
-    domain_row, schema_name,
+    PartitionBound, RangeEdge, SCHEMA_KEY, StoredQuery, schema_name,
 };
 use sql_state::info::SessionInfo;
 use sql_syntax::lexer::tokens;
@@ -176,65 +175,17 @@ impl<'c> Renaming<'c> {
 
     fn object(&self, object: &mut Descriptor) {
         let home = self.before.get(object.oid()).and_then(|old| old.schema()).unwrap_or(Oid::PUBLIC);
-        match object {
-            Descriptor::Table(table) => self.table(table),
-            Descriptor::View(view) => {
-                self.query(&mut view.query, home, None);
-                let as_table = view.as_table();
-                let conditions = view.triggers.iter_mut().filter_map(|trigger| trigger.condition.as_mut());
-                self.texts(conditions, home, TextKind::Trigger(&as_table));
-                for column in &mut view.columns {
-                    self.texts(&mut column.default, home, TextKind::Value(None, Some(column.ty)));
-                }
+        let function = self.before.function(object.oid());
+        queries_of(object).iter_mut().for_each(|query| self.query(query, home, function));
+        for_each_text(object, self.before, &mut |text, kind| self.text(text, home, kind));
+        if let Descriptor::Table(table) = object
+            && self.before.table(table.oid).is_some()
+        {
+            for column in &mut table.columns {
+                column.missing.iter_mut().for_each(|text| self.value(column.ty, text));
             }
-            Descriptor::Index(index) => {
-                let kind = TextKind::Value(self.before.table(index.table), None);
-                let keys = index.columns.iter_mut().filter_map(|column| column.expr.as_mut());
-                self.texts(keys.chain(&mut index.predicate), home, kind);
-            }
-            Descriptor::Type(TypeDescriptor { definition: TypeDefinition::Domain(domain), .. }) => {
-                self.texts(&mut domain.default, home, TextKind::Value(None, Some(domain.base)));
-                let row = domain_row(domain.base);
-                let checks = domain.checks.iter_mut().map(|check| &mut check.expr);
-                self.texts(checks, row.schema, TextKind::Value(Some(&row), None));
-            }
-            Descriptor::Rule(rule) => rule.queries.iter_mut().for_each(|it| self.query(it, home, None)),
-            Descriptor::Function(function) => {
-                for arg in &mut function.args {
-                    self.texts(&mut arg.default, home, TextKind::Value(None, Some(arg.ty)));
-                }
-                for query in function.unquoted.iter_mut().flat_map(|body| &mut body.queries) {
-                    self.query(query, home, self.before.function(function.oid));
-                }
-            }
-            _ => {}
+            table.partition.iter_mut().for_each(|partition| self.bounds(partition));
         }
-    }
-
-    fn table(&self, table: &mut TableDescriptor) {
-        let Some(old) = self.before.table(table.oid) else { return };
-        let home = old.schema;
-        for column in &mut table.columns {
-            let texts = column.default.iter_mut().chain(&mut column.generated);
-            self.texts(texts, home, TextKind::Value(Some(old), Some(column.ty)));
-            column.missing.iter_mut().for_each(|text| self.value(column.ty, text));
-        }
-        let checks = table.checks.iter_mut().map(|check| &mut check.expr);
-        let counted = table.statistics.iter_mut().flat_map(|statistics| &mut statistics.expressions);
-        let key = table
-            .partitioned
-            .iter_mut()
-            .flat_map(|key| &mut key.columns)
-            .filter_map(|part| part.expr.as_mut());
-        self.texts(checks.chain(counted).chain(key), home, TextKind::Value(Some(old), None));
-        for policy in &mut table.row_security.policies {
-            self.texts(&mut policy.using, home, TextKind::Policy(old, &policy.using_relations));
-            self.texts(&mut policy.check, home, TextKind::Policy(old, &policy.check_relations));
-        }
-        let conditions = table.triggers.iter_mut().filter_map(|trigger| trigger.condition.as_mut());
-        self.texts(conditions, home, TextKind::Trigger(old));
-        table.materialized.iter_mut().for_each(|view| self.query(&mut view.query, home, None));
-        table.partition.iter_mut().for_each(|partition| self.bounds(partition));
     }
 
     fn bounds(&self, partition: &mut Partition) {
@@ -275,25 +226,26 @@ impl<'c> Renaming<'c> {
         }
     }
 
-    fn texts<'t>(&self, texts: impl IntoIterator<Item = &'t mut String>, home: Oid, kind: TextKind<'_>) {
-        for text in texts.into_iter().filter(|text| self.may_name(text)) {
-            let mut found = self.mentions(text, home, kind);
-            let Renamed::Object { oid, name } = &self.what else {
-                self.new_literals(text, &found).apply(text);
-                if let Some(bindings) = self.moved(text, kind, found) {
-                    bindings.attach_to(text);
-                }
-                continue;
-            };
-            let own = kind.table().filter(|table| table.oid == *oid && table.name == *name);
-            let names_own_table = found.is_whole && own.is_some() && has_word(text, name);
-            if names_own_table {
-                found.bindings.table.get_or_insert_with(|| name.clone());
+    fn text(&self, text: &mut String, home: Oid, kind: TextKind<'_>) {
+        if !self.may_name(text) {
+            return;
+        }
+        let mut found = self.mentions(text, home, kind);
+        let Renamed::Object { oid, name } = &self.what else {
+            self.new_literals(text, &found).apply(text);
+            if let Some(bindings) = self.moved(text, kind, found) {
+                bindings.attach_to(text);
             }
-            if names_own_table || self.refers_to(&found, *oid) {
-                found.bindings.renamed = true;
-                found.bindings.attach_to(text);
-            }
+            return;
+        };
+        let own = kind.table().filter(|table| table.oid == *oid && table.name == *name);
+        let names_own_table = found.is_whole && own.is_some() && has_word(text, name);
+        if names_own_table {
+            found.bindings.table.get_or_insert_with(|| name.clone());
+        }
+        if names_own_table || self.refers_to(&found, *oid) {
+            found.bindings.renamed = true;
+            found.bindings.attach_to(text);
         }
     }
 
@@ -325,14 +277,7 @@ impl<'c> Renaming<'c> {
 
     /// `home`: the schema of the object that keeps the text.
     fn mentions(&self, text: &str, home: Oid, kind: TextKind<'_>) -> Mentions {
-        // Older builds stored a name without its schema. In a default it most likely means its column's type.
-        let of_column = match kind {
-            TextKind::Value(_, Some(ty)) => self.before.type_by_oid(ty.oid).map(|ty| ty.schema),
-            _ => None,
-        };
-        let mut path: Vec<Oid> = of_column.into_iter().chain([home, Oid::PUBLIC]).collect();
-        path.extend_from_slice(&self.session.search_path);
-        let session = SessionInfo { search_path: path.into(), ..self.session.clone() };
+        let session = SessionInfo { search_path: [home, Oid::PUBLIC].into(), ..self.session.clone() };
         let mut found = mentions(self.before, &session, &session.search_path, text, kind);
         if let Renamed::Object { oid, name } = &self.what
             && self.before.extensions().any(|extension| extension.schema == *oid)

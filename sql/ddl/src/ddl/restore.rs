@@ -35,7 +35,9 @@ pub(super) async fn run(restore: &Restore, cx: &mut ExecContext<'_>) -> Result<&
     match &restore.what {
         Restored::Database { name, new_name } => {
             let mut source = source::RestoreSource::open(&*backups, restore, name, cx).await?;
-            for table in source.catalog.unmigrated().iter().map(|table| table.oid).collect::<Vec<_>>() {
+            for table in
+                super::migrate::unmigrated_tables(&source.catalog).map(|table| table.oid).collect::<Vec<_>>()
+            {
                 source.migrate(table, cx).await?;
             }
             database::restore(&source, new_name.as_ref().unwrap_or(name), cx).await?;

@@ -7,7 +7,6 @@ use sql_bind::bind::ParamTypes;
 use sql_catalog::catalog::sagas::{SAGA_SCHEMA, no_saga};
 use sql_catalog::catalog::{Descriptor, SagaDescriptor};
 use sql_catalog::privilege::object::require_schema;
-use sql_catalog::privilege::system::{self, Protected};
 use sql_plan::plan::Plans;
 use sql_runtime::access::{ExecContext, run_inner};
 use sql_syntax::ddl::{AlterAction, CreateSaga};
@@ -75,7 +74,7 @@ fn or_shared(schema: Option<Oid>, cx: &ExecContext<'_>) -> Result<Oid> {
 }
 
 /// Adds a saga that every role may start.
-pub fn add<'a>(
+pub(super) fn add<'a>(
     name: &'a str,
     schema: Option<Oid>,
     owner: Oid,
@@ -126,24 +125,4 @@ pub(super) async fn alter(
         AlterAction::OwnerTo(role) => owner::hand_over(Descriptor::Saga(saga), role, cx).await,
         _ => Err(SqlError::not_built("renaming a saga")),
     }
-}
-
-/// Locks the schema `pg_saga`, so that only one transaction upgrades it.
-pub fn lock_schema<'a>(cx: &'a mut ExecContext<'_>) -> BoxFuture<'a, Result<()>> {
-    Box::pin(async move {
-        let schema = cx.txn.catalog().snapshot().get(or_shared(None, cx)?).cloned();
-        let schema = schema.ok_or_else(|| names::no_schema(SAGA_SCHEMA))?;
-        change::write(cx, Descriptor::clone(&schema)).await
-    })
-}
-
-/// Writes what `privilege::system` decides, and returns it.
-pub fn protect<'a>(cx: &'a mut ExecContext<'_>) -> BoxFuture<'a, Result<Vec<Protected>>> {
-    Box::pin(async move {
-        let changes = system::protect(cx.txn.catalog().snapshot());
-        for protected in &changes {
-            change::write(cx, protected.object.clone()).await?;
-        }
-        Ok(changes)
-    })
 }

@@ -10,7 +10,8 @@ use sql_bind::bind::{
 };
 use sql_catalog::catalog::stored_text::{nextval_text, stored_functions};
 use sql_catalog::catalog::{
-    Bindings, CatalogSnapshot, Descriptor, NEXTVAL, StoredRelation, TableDescriptor, function_oid_name,
+    Bindings, CatalogSnapshot, Descriptor, FunctionDescriptor, NEXTVAL, StoredQuery, StoredRelation,
+    TableDescriptor, TypeDefinition, TypeDescriptor, domain_row, function_oid_name,
 };
 use sql_catalog::ir::{Expr, ExprKind};
 use sql_catalog::privilege;
@@ -138,6 +139,71 @@ impl StoredText {
             }
         }
         text
+    }
+}
+
+/// Visits the stored expressions of an object, to change them. They are bound to its table as `catalog` has it.
+pub(super) fn for_each_text(
+    object: &mut Descriptor,
+    catalog: &CatalogSnapshot,
+    visit: &mut dyn FnMut(&mut String, TextKind<'_>),
+) {
+    match object {
+        Descriptor::Table(table) => {
+            let Some(old) = catalog.table(table.oid) else { return };
+            for column in &mut table.columns {
+                let texts = column.default.iter_mut().chain(&mut column.generated);
+                texts.for_each(|text| visit(text, TextKind::Value(Some(old), Some(column.ty))));
+            }
+            let checks = table.checks.iter_mut().map(|check| &mut check.expr);
+            let counted = table.statistics.iter_mut().flat_map(|statistics| &mut statistics.expressions);
+            let key =
+                table.partitioned.iter_mut().flat_map(|key| &mut key.columns).flat_map(|it| &mut it.expr);
+            checks.chain(counted).chain(key).for_each(|text| visit(text, TextKind::Value(Some(old), None)));
+            for it in &mut table.row_security.policies {
+                it.using.iter_mut().for_each(|text| visit(text, TextKind::Policy(old, &it.using_relations)));
+                it.check.iter_mut().for_each(|text| visit(text, TextKind::Policy(old, &it.check_relations)));
+            }
+            let conditions = table.triggers.iter_mut().flat_map(|trigger| &mut trigger.condition);
+            conditions.for_each(|text| visit(text, TextKind::Trigger(old)));
+        }
+        Descriptor::View(view) => {
+            let as_table = view.as_table();
+            let conditions = view.triggers.iter_mut().flat_map(|trigger| &mut trigger.condition);
+            conditions.for_each(|text| visit(text, TextKind::Trigger(&as_table)));
+            for it in &mut view.columns {
+                it.default.iter_mut().for_each(|text| visit(text, TextKind::Value(None, Some(it.ty))));
+            }
+        }
+        Descriptor::Index(index) => {
+            let kind = TextKind::Value(catalog.table(index.table), None);
+            let keys = index.columns.iter_mut().flat_map(|column| &mut column.expr);
+            keys.chain(&mut index.predicate).for_each(|text| visit(text, kind));
+        }
+        Descriptor::Type(TypeDescriptor { definition: TypeDefinition::Domain(domain), .. }) => {
+            domain.default.iter_mut().for_each(|text| visit(text, TextKind::Value(None, Some(domain.base))));
+            let row = domain_row(domain.base);
+            domain.checks.iter_mut().for_each(|it| visit(&mut it.expr, TextKind::Value(Some(&row), None)));
+        }
+        Descriptor::Function(function) => {
+            for it in &mut function.args {
+                it.default.iter_mut().for_each(|text| visit(text, TextKind::Value(None, Some(it.ty))));
+            }
+        }
+        _ => {}
+    }
+}
+
+/// Returns the `stored_queries` of an object, to change them.
+pub(super) fn queries_of(object: &mut Descriptor) -> &mut [StoredQuery] {
+    match object {
+        Descriptor::View(view) => std::slice::from_mut(&mut view.query),
+        Descriptor::Table(TableDescriptor { materialized: Some(view), .. }) => {
+            std::slice::from_mut(&mut view.query)
+        }
+        Descriptor::Function(FunctionDescriptor { unquoted: Some(body), .. }) => &mut body.queries,
+        Descriptor::Rule(rule) => &mut rule.queries,
+        _ => &mut [],
     }
 }
 

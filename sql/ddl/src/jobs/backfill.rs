@@ -19,7 +19,7 @@ use super::build::{begin, dropped};
 use super::{shadow_table, unless_conflict, vector_index};
 use smallvec::SmallVec;
 use sql_catalog::cancel::CancelToken;
-use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::catalog::{CatalogSnapshot, IndexKind};
 use sql_catalog::txn_error;
 use sql_plan::expr::CallContext;
 use sql_plan::expr::EvalContext;
@@ -68,7 +68,7 @@ pub(super) async fn step(
         JobKind::ShadowTable => index.shadow_table().is_some(),
     };
     let built: Vec<&IndexCodec> = codec.indexes.iter().filter(is_built).collect();
-    let has_segments = catalog.index(record.id).is_some_and(|index| index.has_segments);
+    let has_segments = catalog.index(record.id).is_some_and(|index| index.kind() == IndexKind::Segments);
     if built.is_empty() && !has_segments {
         return Err(SqlError::internal("a job that builds nothing"));
     }

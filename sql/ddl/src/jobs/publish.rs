@@ -103,15 +103,7 @@ impl<'a> End<'a> {
             let Some(Descriptor::Index(old)) = old else { return Ok(false) };
             self.abandon_built(&Descriptor::Index(old.clone()));
             self.remove(&Descriptor::Index(index.clone()))?;
-            index = IndexDescriptor {
-                number: index.number,
-                inverted: index.inverted,
-                version_2_entries: index.version_2_entries,
-                collation_keys: index.collation_keys,
-                stores_included: index.stores_included,
-                expression_version: index.expression_version,
-                ..old
-            };
+            index = IndexDescriptor { number: index.number, format: index.format, ..old };
         }
         index.state = IndexState::Public;
         self.put(Descriptor::Index(index))?;

@@ -114,13 +114,13 @@ impl BulkRows {
         *key = codec.row_key_in(std::mem::take(key), values, row_id)?;
         let key = &*key;
         let unique = (!codec.has_row_id()).then_some(codec.table.primary_key.0);
-        let shortened = move_out(cx.node, codec, (key, row), |key, value| {
+        let shortened = move_out(codec, (key, row), |key, value| {
             let write = RunWrite { key: &key, row: &value, unique: None, mark };
             self.load.push(*number + 1 + codec.indexes.len(), write);
         })?;
         self.load.push(*number, RunWrite { key, row: shortened.as_deref().unwrap_or(row), unique, mark });
         for (at, index) in codec.indexes.iter().enumerate() {
-            for entry in index.entries(values, codec.key_suffix(key), eval)? {
+            for entry in index.new_entries(values, codec.key_suffix(key), eval)? {
                 let unique = entry.exclusive.then_some(index.oid.0);
                 self.load
                     .push(*number + 1 + at, RunWrite { key: &entry.key, row: &entry.value, unique, mark });

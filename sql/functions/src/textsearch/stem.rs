@@ -2,7 +2,7 @@
 //!
 //! The stemmers are those of the Snowball project (snowballstem.org, BSD-3-Clause), through `rust-stemmers`. The stop
 //! words are NLTK's stopwords corpus, which NLTK took from PostgreSQL, through `stop-words` (MIT OR Apache-2.0).
-//! Results are stored in tsvectors and indexes, so a change needs a version in `table::stale_index`.
+//! Results are stored in tsvectors and indexes, so a change needs a migration that rebuilds those indexes (`ddl::migrate`).
 
 use rust_stemmers::{Algorithm, Stemmer};
 use rustc_hash::FxHashSet;

@@ -8,9 +8,8 @@
 //! Where texts with different bytes can be equal (`InexactKey`), the first entry has the key already, and
 //! serves everything.
 //!
-//! The keys depend on the collator and its data, which a test in `functions::collation` pins. A build with other keys needs
-//! a new flag in `IndexDescriptor` and a new feature. It has to clear `collation_keys` before it writes the table, so that an
-//! older node that comes to lead no longer reads these entries.
+//! The keys depend on the collator and its data, which a test in `functions::collation` pins. A release with other keys needs
+//! a new format number, and a migration that rebuilds these indexes.
 
 use super::covering::Included;
 use super::index::{IndexCodec, IndexPart, IndexSource, source_of};
@@ -84,7 +83,7 @@ pub fn is_collated(
         return Ok(false);
     }
     for column in &index.columns {
-        let (source, ty) = source_of(column, index, table, catalog)?;
+        let (source, ty) = source_of(column, table, catalog)?;
         if collation_of(column, &source, ty, catalog).is_some() {
             return Ok(true);
         }
@@ -123,7 +122,7 @@ impl IndexCodec {
         catalog: &CatalogSnapshot,
     ) -> Result<Option<IndexCodec>> {
         let Some(prefix) =
-            second_prefix(table, index).filter(|_| self.paths.is_none() || index.collation_keys)
+            second_prefix(table, index).filter(|_| self.paths.is_none() || index.format.is_collated())
         else {
             return Ok(None);
         };
@@ -133,7 +132,7 @@ impl IndexCodec {
                 (*part, has_keys) = (part.keyed(|text| text.collation_key(collation), table, catalog)?, true);
             }
         }
-        Ok((has_keys || index.stores_included && index.unique).then(|| IndexCodec {
+        Ok((has_keys || index.format.is_covering() && index.unique).then(|| IndexCodec {
             included: Included::of(index, table, catalog).filter(|_| self.paths.is_none()),
             unique: false,
             constraint: Oid::NONE,

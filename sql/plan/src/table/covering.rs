@@ -7,19 +7,13 @@ use super::codec::{RowEncoder, position};
 use super::current::UserTypes;
 use super::value::{from_key, key_round_trips, phys_kind, set_row};
 use super::{IndexCodec, IndexSource, TableCodec};
-use sql_catalog::catalog::{AccessMethod, CatalogSnapshot, IndexDescriptor, TableDescriptor};
+use sql_catalog::catalog::{CatalogSnapshot, IndexDescriptor, TableDescriptor};
 use sql_types::types::{Datum, TypeRef};
 use sql_types::{Result, SqlError};
 use std::sync::Arc;
 use storage::key::KeyDatum;
 use storage::row::{Layout, Presence, RowReader, RowWriter};
 use txn::KvBlock;
-
-/// Whether the index would store INCLUDE columns if it were built now.
-pub fn can_store_included(index: &IndexDescriptor) -> bool {
-    let is_sorted = index.method == AccessMethod::Btree && !index.holds_rows() && index.exclusion.is_empty();
-    is_sorted && !index.include.is_empty()
-}
 
 /// The INCLUDE columns of an index.
 #[derive(Debug)]
@@ -37,7 +31,7 @@ impl Included {
         table: &TableDescriptor,
         catalog: &CatalogSnapshot,
     ) -> Option<Arc<Included>> {
-        index.stores_included.then(|| {
+        index.format.is_covering().then(|| {
             let columns: Vec<usize> = index.include.iter().copied().map(position).collect();
             let types: Vec<TypeRef> =
                 columns.iter().map(|at| catalog.base_type(table.columns[*at].ty)).collect();

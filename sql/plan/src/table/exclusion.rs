@@ -40,7 +40,7 @@ impl Exclusion {
         let (mut columns, mut types, mut operators) = (vec![], vec![], vec![]);
         for (column, operator) in index.columns.iter().zip(&index.exclusion) {
             let text = text_of(column, table);
-            let expr = IndexExpr::new(&text, None, table, catalog)?.in_version_of(index, table)?;
+            let expr = IndexExpr::new(&text, None, table, catalog)?;
             let ty = catalog.base_type(expr.bound.ty);
             let compare = bind_operator(catalog, name_of(*operator)?, ty)?;
             operators.push(compile(&compare, &|column| usize::try_from(column.range.0).ok())?);

@@ -1,19 +1,20 @@
 //! Entries of secondary indexes.
 
 use super::codec::{no_key_encoding, position};
-use super::collated::{InexactKey, collated_type};
+use super::collated::{InexactKey, collated_type, is_collated};
 use super::covering::Included;
 use super::exclusion::{self, Exclusion};
 use super::index_expr::IndexExpr;
 use super::inverted::{Inverted, InvertedColumn};
 use super::path_index::PathIndex;
 use super::shadow_table::{Part, ShadowTable};
-use super::stale_index::{DECLARED_COLLATIONS, is_stale};
 use super::value::push_key;
 use crate::expr::EvalContext;
 use smallvec::SmallVec;
 use sql_catalog::catalog::keys::{entries_prefix, key_kind_of};
-use sql_catalog::catalog::{CatalogSnapshot, IndexColumn, IndexDescriptor, IndexState, TableDescriptor};
+use sql_catalog::catalog::{
+    CatalogSnapshot, IndexColumn, IndexDescriptor, IndexKind, IndexState, TableDescriptor,
+};
 use sql_syntax::words::Deferral;
 use sql_types::types::{Datum, TypeRef};
 use sql_types::{Oid, Result, SqlError};
@@ -62,6 +63,8 @@ pub struct IndexCodec {
     /// Its expressions depend on user-defined objects or on settings, so a row may not yield the entries that were stored for it. Those
     /// outlive the row (`access::orphan`).
     pub may_have_orphans: bool,
+    /// A statement that would add an entry fails with this error.
+    pub(super) refusal: Option<SqlError>,
     pub(super) included: Option<Arc<Included>>,
     pub(super) nulls_not_distinct: bool,
     pub(super) prefix: Vec<u8>,
@@ -91,14 +94,16 @@ impl IndexCodec {
             [] => None,
             _ => {
                 for column in &index.columns {
-                    let (source, ty) = source_of(column, index, table, catalog)?;
-                    catalog.reject_inexact("an exclusion constraint", collated_type(column, &source, ty))?;
+                    let (source, ty) = source_of(column, table, catalog)?;
+                    let ty = collated_type(column, &source, ty);
+                    catalog.reject_nondeterministic("an exclusion constraint", ty)?;
                 }
                 Some(Exclusion::new(index, table, catalog)?)
             }
         };
+        let is_inverted = index.kind() == IndexKind::Inverted;
         let columns = match exclusion {
-            None if index.inverted => vec![],
+            None if is_inverted => vec![],
             None => index.columns.clone(),
             Some(_) => exclusion::sorted(index, table, catalog)?.columns,
         };
@@ -106,24 +111,24 @@ impl IndexCodec {
             columns.iter().map(|column| part(column, index, table, catalog)).collect::<Result<Vec<_>>>()?;
         let paths = if exclusion.is_none() { PathIndex::of(&parts)? } else { None };
         let compile_predicate =
-            |text: &String| IndexExpr::of_index(text, Some(TypeRef::of(Oid::BOOL)), index, table, catalog);
+            |text: &String| IndexExpr::of_index(text, Some(TypeRef::of(Oid::BOOL)), table, catalog);
         let predicate = index.predicate.as_ref().map(compile_predicate).transpose()?;
         let prefix = entries_prefix(table, index);
         let inverted = || Inverted::new(index, table, catalog, predicate.as_ref(), prefix.clone());
-        let inverted = index.inverted.then(inverted).transpose()?;
+        let inverted = is_inverted.then(inverted).transpose()?;
         let may_vary = |column: &InvertedColumn| matches!(&column.source, IndexSource::Expression(expr) if expr.may_vary());
         let may_have_orphans =
             index.uses_alterable_objects(catalog) || inverted.iter().flat_map(|it| &it.columns).any(may_vary);
-        let is_readable = !is_stale(index, table, catalog)? && catalog.is_index_readable(index);
         Ok(IndexCodec {
             oid: index.oid,
             name: index.name.clone(),
             unique: index.unique,
-            state: if is_readable { IndexState::Public } else { IndexState::WriteOnly },
+            state: if catalog.is_index_readable(index) { IndexState::Public } else { IndexState::WriteOnly },
             constraint: index.constraint,
             deferral: index.deferral,
             exclusion,
             may_have_orphans,
+            refusal: catalog.stale_constraint(index),
             included: Included::of(index, table, catalog).filter(|_| !index.unique && paths.is_none()),
             parts,
             inverted,
@@ -201,6 +206,19 @@ impl IndexCodec {
             _ if !self.takes(values, eval)? => Ok(Entries::new()),
             (None, Some(inverted), _) => inverted.entries(values, row_suffix, eval),
             (None, None, Some(paths)) => paths.entries(self, values, row_suffix),
+        }
+    }
+
+    /// As `entries`, for a row that a statement inserts or updates.
+    pub fn new_entries(
+        &self,
+        values: &[Datum],
+        row_suffix: &[u8],
+        eval: &EvalContext<'_>,
+    ) -> Result<Entries> {
+        match &self.refusal {
+            None => self.entries(values, row_suffix, eval),
+            Some(error) => Err(error.clone()),
         }
     }
 
@@ -300,16 +318,25 @@ impl IndexCodec {
     }
 }
 
+/// Returns the descriptor of an index that is about to be filled.
+pub fn for_build(
+    index: IndexDescriptor,
+    table: &TableDescriptor,
+    catalog: &CatalogSnapshot,
+) -> Result<IndexDescriptor> {
+    let index = index.rebuilt(table, catalog);
+    Ok(IndexDescriptor { format: index.format.collated(is_collated(&index, table, catalog)?), ..index })
+}
+
 /// Where the values of an index column come from, and their type.
 pub(super) fn source_of(
     column: &IndexColumn,
-    index: &IndexDescriptor,
     table: &TableDescriptor,
     catalog: &CatalogSnapshot,
 ) -> Result<(IndexSource, TypeRef)> {
     Ok(match &column.expr {
         Some(text) => {
-            let expr = IndexExpr::of_index(text, None, index, table, catalog)?;
+            let expr = IndexExpr::of_index(text, None, table, catalog)?;
             let ty = expr.bound.ty;
             (IndexSource::Expression(Box::new(expr)), ty)
         }
@@ -326,14 +353,13 @@ fn part(
     table: &TableDescriptor,
     catalog: &CatalogSnapshot,
 ) -> Result<IndexPart> {
-    let (source, ty) = source_of(column, index, table, catalog)?;
+    let (source, ty) = source_of(column, table, catalog)?;
     let kind = key_kind_of(ty.oid, catalog).ok_or_else(|| no_key_encoding(ty.oid))?;
     let sort = if column.descending { SortOrder::Descending } else { SortOrder::Ascending };
     let nulls = if column.nulls_first { Nulls::First } else { Nulls::Last };
-    let has_row_keys = index.expression_version >= DECLARED_COLLATIONS && index.exclusion.is_empty();
     let collated = collated_type(column, &source, ty);
     let inexact = InexactKey::of(collated, catalog)
-        .filter(|_| has_row_keys || !InexactKey::is_declared_inside(collated, catalog));
+        .filter(|_| index.exclusion.is_empty() || !InexactKey::is_declared_inside(collated, catalog));
     let part = IndexPart { source, ty, kind, order: ColumnOrder { sort, nulls }, inexact: None };
     let Some(key) = &inexact else { return Ok(part) };
     let keyed = part.keyed(|value| key.over(value), table, catalog)?;

@@ -2,13 +2,12 @@
 
 use sql_bind::bind::body::bind_stored_calling;
 use sql_bind::bind::{bind_stored_expr, conjuncts_of, is_implied, is_text, same_over, with_times_read};
-use sql_catalog::catalog::{CatalogSnapshot, IndexDescriptor, TableDescriptor};
+use sql_catalog::catalog::{CatalogSnapshot, TableDescriptor};
 use sql_catalog::ir::{CastKind, Expr, ExprKind, FromIndex, rewrite};
 use sql_state::info::SessionInfo;
 use sql_types::types::{Datum, TypeRef};
 use sql_types::{Oid, Result};
 
-use super::stale_index::WRITER_TIME_LITERALS;
 use crate::expr::{CallContext, Compiled, EvalContext, compile, fold};
 
 /// An expression over the table's row (range 0), to match with a query's and to run.
@@ -44,28 +43,18 @@ impl IndexExpr {
     pub(super) fn of_index(
         text: &str,
         want: Option<TypeRef>,
-        index: &IndexDescriptor,
         table: &TableDescriptor,
         catalog: &CatalogSnapshot,
     ) -> Result<IndexExpr> {
         let mut bound = bind_stored_calling(catalog, text, table, want)?;
         sql_catalog::ir::expand::expand_own_row(&mut bound, table, catalog)?;
-        let own =
-            IndexExpr::of_bound(bound, table)?.in_version_of(index, table)?.with_folded_forms(catalog)?;
+        let own = IndexExpr::of_bound(bound, table)?.with_folded_forms(catalog)?;
         if !rewrite::any(&own.computed, &names_configuration) {
             return Ok(own);
         }
         // The search path of a writer must not change what a name means.
         let resolved = rewritten(&own.computed, resolve_configuration, catalog)?;
         Ok(IndexExpr { compiled: IndexExpr::of_bound(resolved, table)?.compiled, ..own })
-    }
-
-    /// An older index goes on reading time literals under the default settings, or it would miss duplicates of its rows.
-    pub(super) fn in_version_of(self, index: &IndexDescriptor, table: &TableDescriptor) -> Result<IndexExpr> {
-        match index.expression_version < WRITER_TIME_LITERALS {
-            true => IndexExpr::of_bound(self.bound, table),
-            false => Ok(self),
-        }
     }
 
     pub(super) fn of_bound(computed: Expr, table: &TableDescriptor) -> Result<IndexExpr> {

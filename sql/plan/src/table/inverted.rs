@@ -10,8 +10,8 @@
 //! `label_path`: the same for documents, texts, ranges, shapes and `ltree`. `json_path`: those that a jsonpath requests.
 //! `term`: their bytes. `search`: predicates over terms. `distance`: how near a bounding box can be.
 //!
-//! Entries on disk depend on all of this. Other terms, or terms for a type that has none, need a new flag in `IndexDescriptor`:
-//! an index that was built without them must not be searched for them.
+//! Entries on disk depend on all of this. Other terms, or terms for a type that has none, need a migration that rebuilds the
+//! indexes: one that was built without them must not be searched for them.
 
 mod bounding_box;
 mod class;
@@ -37,7 +37,7 @@ use super::TableCodec;
 use super::index::{Entries, Entry, IndexSource, source_of};
 use super::index_expr::IndexExpr;
 use crate::expr::EvalContext;
-use sql_catalog::catalog::{AccessMethod, CatalogSnapshot, IndexDescriptor, TableDescriptor};
+use sql_catalog::catalog::{AccessMethod, CatalogSnapshot, IndexDescriptor, IndexKind, TableDescriptor};
 use sql_catalog::ir::ExprKind;
 use sql_types::types::{Datum, TypeRef};
 use sql_types::{Result, SqlError};
@@ -112,11 +112,10 @@ impl Inverted {
     ) -> Result<Inverted> {
         let (mut columns, mut reads) = (vec![], vec![]);
         for (place, column) in (0..ALL_TERMS).zip(&index.columns) {
-            let (source, ty) = source_of(column, index, table, catalog)?;
+            let (source, ty) = source_of(column, table, catalog)?;
             let ty = catalog.base_type(ty);
             let class = match index.method {
                 AccessMethod::Gin => Class::of(column.class, ty.oid, catalog),
-                _ if index.version_2_entries => Class::of_gist_2(column.class, ty.oid, catalog),
                 _ => Class::of_gist(column.class, ty.oid, catalog),
             };
             let Some(class) = class else { continue };
@@ -214,8 +213,8 @@ pub fn is_searchable(
     catalog: &CatalogSnapshot,
 ) -> Result<bool> {
     let index = &index.clone().rebuilt(table, catalog);
-    if !index.inverted {
-        return Ok(index.has_access_path() || index.has_segments);
+    if index.kind() != IndexKind::Inverted {
+        return Ok(index.kind() != IndexKind::Unsearchable);
     }
     Ok(!Inverted::new(index, table, catalog, None, vec![])?.columns.is_empty())
 }

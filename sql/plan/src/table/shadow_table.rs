@@ -95,6 +95,7 @@ impl ShadowTable {
             IndexCodec {
                 included: None,
                 may_have_orphans: false,
+                refusal: None,
                 oid: own.map_or(self.next.table.primary_key, |own| own.oid),
                 name: own.map_or(&self.next.table.name, |own| &own.name).clone(),
                 unique: false,

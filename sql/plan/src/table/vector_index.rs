@@ -6,7 +6,7 @@ use super::index_expr::IndexExpr;
 use crate::expr::EvalContext;
 use sql_ann::{Effort, Metric};
 use sql_catalog::catalog::keys::{VectorDistance, vector_distance};
-use sql_catalog::catalog::{AccessMethod, CatalogSnapshot, IndexDescriptor, TableDescriptor};
+use sql_catalog::catalog::{AccessMethod, CatalogSnapshot, IndexDescriptor, IndexKind, TableDescriptor};
 use sql_catalog::ir::{Expr, ExprKind};
 use sql_state::info::SessionInfo;
 use sql_types::types::{Datum, TypeRef, vector};
@@ -35,21 +35,20 @@ pub struct VectorIndex {
 }
 
 impl VectorIndex {
-    /// `None`: its column has lost its dimensions.
+    /// Returns `None` if the index has no segments, or its column has lost its dimensions.
     pub(super) fn new(
         index: &IndexDescriptor,
         table: &TableDescriptor,
         catalog: &CatalogSnapshot,
     ) -> Result<Option<VectorIndex>> {
-        let [column] = &index.columns[..] else { return Ok(None) };
+        let ([column], IndexKind::Segments) = (&index.columns[..], index.kind()) else { return Ok(None) };
         let Some(ty) = column.type_in(table).map(|ty| catalog.base_type(ty)) else { return Ok(None) };
         let (Some(distance), Ok(dimensions)) = (vector_distance(column.class), usize::try_from(ty.typmod))
         else {
             return Ok(None);
         };
-        let (source, _) = source_of(column, index, table, catalog)?;
-        let compile =
-            |text: &String| IndexExpr::of_index(text, Some(TypeRef::of(Oid::BOOL)), index, table, catalog);
+        let (source, _) = source_of(column, table, catalog)?;
+        let compile = |text: &String| IndexExpr::of_index(text, Some(TypeRef::of(Oid::BOOL)), table, catalog);
         let predicate = index.predicate.as_ref().map(compile).transpose()?;
         let lists =
             index.options.iter().find(|(name, _)| name == "lists").and_then(|(_, lists)| lists.parse().ok());

@@ -5,8 +5,9 @@ use super::index::{Index, IndexId};
 use super::rows::{BLOCK_KEYS, Definition, Version};
 use super::segment::Segment;
 use super::store::{VectorStore, VectorStoreOptions, definition_of};
-use sql_catalog::catalog::Descriptor;
+use sql_catalog::catalog::migrate::IndexFormat;
 use sql_catalog::catalog::store::{has_catalog, stored_catalogs};
+use sql_catalog::catalog::{Descriptor, IndexKind};
 use sql_types::Result;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -15,8 +16,6 @@ use txn::SpanSet;
 
 /// An index whose transaction has not committed after this time is dropped. A later commit has it built again.
 const UNCOMMITTED_TIMEOUT: Duration = Duration::from_secs(60);
-/// The stored descriptor of an index with segments contains this text. Until one does, the catalog is not decoded.
-const MARKER: &str = "\"has_segments\":true";
 
 pub(super) struct Discovery {
     /// The segments that the last process has left, until the catalog has been read.
@@ -77,12 +76,13 @@ impl Discovery {
     }
 }
 
+/// Whether a written descriptor is that of an index with segments. Until one is, the catalog is not decoded.
 fn has_marker(store: &VectorStore, written: &SpanSet) -> Result<bool> {
     for mut span in written.iter().cloned() {
         while span.lo < span.hi {
             let versions = Version::read_block(&store.snapshot(), &mut span, BLOCK_KEYS)?;
             let mut texts = versions.iter().filter_map(|version| str::from_utf8(version.row.as_ref()?).ok());
-            if texts.any(|text| text.contains(MARKER)) {
+            if texts.any(|text| text.contains(IndexFormat::SEGMENTS_MARKER)) {
                 return Ok(true);
             }
         }
@@ -95,7 +95,7 @@ fn definitions(store: &VectorStore) -> Result<BTreeMap<IndexId, Arc<Definition>>
     for catalog in stored_catalogs(&store.snapshot())? {
         for object in catalog.objects() {
             if let Descriptor::Index(index) = &**object
-                && index.has_segments
+                && index.kind() == IndexKind::Segments
             {
                 match definition_of(&catalog, index.oid) {
                     Ok(found) => all.extend(found.map(|it| (IndexId::of(&it.codec, &it.index), it))),

@@ -174,7 +174,7 @@ fn row(catalog: &CatalogSnapshot, index: &IndexDescriptor, table: &TableDescript
         flag(!index.exclusion.is_empty()),
         flag(!index.deferral.is_deferrable()),
         flag(index.clustered),
-        flag(index.is_valid()),
+        flag(index.is_valid() && !catalog.is_stale(index)),
         flag(false),
         flag(true),
         flag(true),

@@ -1,10 +1,9 @@
 //! How much space objects take.
 
 use super::{SystemContext, SystemFn, Table, wrong};
-use sql_catalog::catalog::IndexDescriptor;
 use sql_catalog::catalog::keys::index_prefixes;
 use sql_catalog::catalog::store::encode;
-use sql_catalog::catalog::{TableDescriptor, no_tablespace, storage_of};
+use sql_catalog::catalog::{IndexDescriptor, IndexKind, TableDescriptor, no_tablespace, storage_of};
 use sql_catalog::privilege::Object;
 use sql_catalog::privilege::member::{READ_ALL_STATS, has_privileges_of};
 use sql_catalog::statistics::BLOCK_SIZE;
@@ -79,7 +78,7 @@ fn of_index(cx: &SystemContext<'_>, table: &TableDescriptor, index: &IndexDescri
 
 /// The files of a vector index lie outside of the engine, and only this node's count.
 fn of_segments(cx: &SystemContext<'_>, table: &TableDescriptor, index: &IndexDescriptor) -> u64 {
-    let node = cx.session.node.as_ref().filter(|_| index.has_segments);
+    let node = cx.session.node.as_ref().filter(|_| index.kind() == IndexKind::Segments);
     node.map_or(0, |node| node.cluster.vector_index_bytes(table.storage_id, index.oid))
 }
 

@@ -15,14 +15,7 @@ impl Names<'_> {
     /// The object that the parts of a name mean. 3F000 and 42704 for what is missing.
     pub fn text_search_meant(&self, kind: TextSearchKind, parts: &[String]) -> Result<Oid> {
         let found = match parts {
-            // Older builds stored the name of an extension's dictionary without its schema.
-            [name] => self.visible_text_search(kind, name).or_else(|| {
-                let mut brought = self
-                    .catalog
-                    .extensions()
-                    .filter_map(|it| self.catalog.text_search_in(kind, it.schema, name));
-                brought.find(|oid| *oid < Oid::FIRST_USER)
-            }),
+            [name] => self.visible_text_search(kind, name),
             _ => {
                 let (schemas, name) = self.searched(parts)?;
                 schemas.into_iter().find_map(|schema| self.catalog.text_search_in(kind, schema, name))

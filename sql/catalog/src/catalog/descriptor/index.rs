@@ -1,7 +1,8 @@
 //! Indexes.
 
 use super::TableDescriptor;
-use crate::catalog::keys::{has_version_2_terms, is_indexable_range, is_number_or_time, vector_distance};
+use crate::catalog::keys::{has_gist_terms, is_indexable_range, is_number_or_time, vector_distance};
+use crate::catalog::migrate::IndexFormat;
 use crate::catalog::{Bindings, CatalogSnapshot, Descriptor, stored_functions};
 use serde::{Deserialize, Serialize};
 use sql_syntax::words::Deferral;
@@ -59,34 +60,14 @@ pub struct IndexDescriptor {
     /// Of a partition: the index of the partitioned table that it is a part of.
     #[serde(default)]
     pub parent: Oid,
-    /// A GIN, GiST or SP-GiST index has entries (`table::inverted`). An index created by an older build
-    /// has none until it is rebuilt.
-    #[serde(default)]
-    pub inverted: bool,
-    /// A BRIN index is sorted like a B-tree, and a GiST or SP-GiST index has terms for other types than ranges. An index created by
-    /// an older build lacks these entries until it is rebuilt.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub version_2_entries: bool,
-    /// The version of the rules by which its expressions were evaluated (`table::stale_index`).
-    #[serde(default)]
-    pub expression_version: u8,
-    /// Each row has a second entry, in the order of the columns' linguistic collations (`table::collated`). An index created by
-    /// an older build has none until it is rebuilt.
-    #[serde(default)]
-    pub collation_keys: bool,
-    /// Its entries hold the INCLUDE columns (`table::covering`). An index created by an older build lacks them until it is rebuilt.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub stores_included: bool,
+    #[serde(flatten)]
+    pub format: IndexFormat,
     /// `None`: it is placed with its table, as a primary key always is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tablespace: Option<Oid>,
     /// It is a key WITHOUT OVERLAPS: an exclusion constraint whose last column must not be empty.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub without_overlaps: bool,
-    /// An `hnsw` or `ivfflat` index has segments (`table::vector_index`), and gives approximate results. An index created by an
-    /// older build has none until it is rebuilt.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub has_segments: bool,
 }
 
 impl IndexDescriptor {
@@ -96,8 +77,6 @@ impl IndexDescriptor {
         let expr = format!("NOT pg_catalog.isempty(\"{}\")", period.name.replace('"', "\"\""));
         Some(super::CheckConstraint { name: self.name.clone(), expr, ..Default::default() })
     }
-
-    pub const EXPRESSION_VERSION: u8 = 2;
 
     /// Whether it has an entry for every row, so that queries may read it.
     pub fn is_valid(&self) -> bool {
@@ -110,42 +89,53 @@ impl IndexDescriptor {
         self.number == 0
     }
 
-    /// Whether it has entries of its own.
-    pub fn has_entries(&self) -> bool {
-        match self.method {
-            _ if self.inverted => true,
-            AccessMethod::Gin => false,
-            _ => !self.holds_rows() && (self.has_access_path() || !self.exclusion.is_empty()),
-        }
+    pub fn kind(&self) -> IndexKind {
+        self.format.kind(self.method)
     }
 
-    /// The same index, about to be filled from its table's rows.
+    /// Whether it has entries of its own. An exclusion constraint has sorted ones with any access method.
+    pub fn has_entries(&self) -> bool {
+        let is_exclusion = !self.exclusion.is_empty() && self.method != AccessMethod::Gin;
+        !self.holds_rows() && (matches!(self.kind(), IndexKind::Sorted | IndexKind::Inverted) || is_exclusion)
+    }
+
+    /// Returns the same index, about to be filled from its table's rows. `table::for_build` adds the collation keys.
     pub fn rebuilt(self, table: &TableDescriptor, catalog: &CatalogSnapshot) -> IndexDescriptor {
         let base =
             |column: &IndexColumn| column.type_in(table).map_or(Oid::NONE, |ty| catalog.base_type(ty).oid);
-        let (inverted, version_2_entries) = match self.method {
-            AccessMethod::Gin => (true, false),
-            // That of an exclusion constraint is sorted instead.
-            AccessMethod::Gist | AccessMethod::SpGist if self.exclusion.is_empty() => {
-                let is_version_2 = self.columns.iter().any(|it| has_version_2_terms(it.class, base(it)));
-                (is_version_2 || self.columns.iter().map(base).any(is_indexable_range), is_version_2)
+        let has_terms = |it: &IndexColumn| has_gist_terms(it.class, base(it)) || is_indexable_range(base(it));
+        let kind = match self.method {
+            AccessMethod::Btree | AccessMethod::Hash => IndexKind::Sorted,
+            AccessMethod::Gin => IndexKind::Inverted,
+            AccessMethod::Gist | AccessMethod::SpGist
+                if self.exclusion.is_empty() && self.columns.iter().any(has_terms) =>
+            {
+                IndexKind::Inverted
             }
             // Long values would make the entries as large as the table.
-            AccessMethod::Brin => {
-                (false, self.columns.iter().map(base).all(|ty| is_number_or_time(ty) || ty == Oid::UUID))
+            AccessMethod::Brin
+                if self.columns.iter().map(base).all(|ty| is_number_or_time(ty) || ty == Oid::UUID) =>
+            {
+                IndexKind::Sorted
             }
-            _ => (false, false),
+            AccessMethod::Hnsw | AccessMethod::IvfFlat
+                if self.columns.iter().all(|column| vector_distance(column.class).is_some())
+                    && !self.uses_alterable_objects(catalog) =>
+            {
+                IndexKind::Segments
+            }
+            _ => IndexKind::Unsearchable,
         };
-        let has_segments = matches!(self.method, AccessMethod::Hnsw | AccessMethod::IvfFlat)
-            && self.columns.iter().all(|column| vector_distance(column.class).is_some())
-            && !self.uses_alterable_objects(catalog);
-        IndexDescriptor {
-            inverted,
-            version_2_entries,
-            has_segments,
-            expression_version: Self::EXPRESSION_VERSION,
-            ..self
-        }
+        let is_covering = self.method == AccessMethod::Btree
+            && !self.include.is_empty()
+            && !self.holds_rows()
+            && self.exclusion.is_empty();
+        IndexDescriptor { format: IndexFormat::new(self.method, kind, is_covering), ..self }
+    }
+
+    /// Returns the texts of its expressions and of its predicate.
+    pub fn expressions(&self) -> impl Iterator<Item = &String> {
+        self.columns.iter().flat_map(|column| &column.expr).chain(&self.predicate)
     }
 
     /// Whether its expressions may come to have other values. A function can be replaced, or read settings though it is declared
@@ -160,15 +150,7 @@ impl IndexDescriptor {
             ) => true,
             _ => false,
         };
-        let mut texts = self.columns.iter().flat_map(|column| &column.expr).chain(&self.predicate);
-        texts.any(|text| stored_functions(text).chain(Bindings::of(text).oids()).any(can_change))
-    }
-
-    /// Whether its access method has entries for its columns.
-    pub fn has_access_path(&self) -> bool {
-        self.inverted
-            || self.version_2_entries
-            || matches!(self.method, AccessMethod::Btree | AccessMethod::Hash)
+        self.expressions().any(|text| stored_functions(text).chain(Bindings::of(text).oids()).any(can_change))
     }
 
     /// Whether something is sorted by its columns: entries of its own, or the rows themselves.
@@ -241,8 +223,20 @@ impl IndexColumn {
     }
 }
 
-/// How an index finds rows. Those that are neither sorted nor inverted have no entries. Unless they have segments, queries read
-/// the table.
+/// How an index finds rows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum IndexKind {
+    /// Its entries are sorted by its columns.
+    Sorted,
+    /// A row has an entry for each of its terms (`table::inverted`).
+    Inverted,
+    /// It has segments instead of entries, and gives approximate results (`table::vector_index`).
+    Segments,
+    /// Its access method is not implemented for its columns, so queries read the table.
+    Unsearchable,
+}
+
+/// The access method that an index was created with. Together with the types of its columns, it decides the `IndexKind`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AccessMethod {
     #[default]

@@ -71,34 +71,7 @@ pub(super) fn of_cast(catalog: &CatalogSnapshot, cast: Oid, add: &mut dyn FnMut(
 /// The objects that store an expression that calls a function.
 pub(super) fn of_call(catalog: &CatalogSnapshot, function: Oid, add: &mut dyn FnMut(Object, DependencyKind)) {
     let stored_name = function_oid_name(function);
-    let calls = |text: &str, kind: TextKind<'_>| {
-        // Older builds stored the name in the condition of a trigger.
-        let by_name = || stored_mentions(catalog, text, kind).functions.iter().any(|(_, it)| *it == function);
-        text.contains(&stored_name)
-            || matches!(kind, TextKind::Trigger(_)) && may_name(catalog, text, function) && by_name()
-    };
-    of_texts(catalog, &calls, add);
-}
-
-/// The objects that store an expression that names a type or its array, with or without a binding. `owner`: the object that
-/// makes the type.
-pub(super) fn of_type_name(
-    catalog: &CatalogSnapshot,
-    owner: Oid,
-    ty: Oid,
-    add: &mut dyn FnMut(Object, DependencyKind),
-) {
-    let meant = [Some(ty), catalog.user_array_of(ty)];
-    let names = |text: &str, kind: TextKind<'_>| {
-        may_name(catalog, text, owner)
-            && stored_mentions(catalog, text, kind).types.iter().any(|(_, it)| meant.contains(&Some(*it)))
-    };
-    of_texts(catalog, &names, add);
-}
-
-/// Spares binding most texts.
-fn may_name(catalog: &CatalogSnapshot, text: &str, object: Oid) -> bool {
-    catalog.get(object).is_some_and(|it| it.name().split('"').all(|part| text.contains(part)))
+    of_texts(catalog, &|text, _| text.contains(&stored_name), add);
 }
 
 fn bound(catalog: &CatalogSnapshot, text: &str, kind: TextKind<'_>) -> Result<Expr> {

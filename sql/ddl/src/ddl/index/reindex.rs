@@ -1,12 +1,15 @@
 //! REINDEX: the entries are rebuilt, in new storage.
 
-use super::{current, for_build, vector};
+use super::{current, vector};
 use crate::ddl::names::{self, parts};
 use crate::ddl::tablespace::assign;
 use crate::ddl::{change, online, rewrite, truncate};
 use futures::future::BoxFuture;
-use sql_catalog::catalog::{Descriptor, IndexDescriptor, IndexState, TableDescriptor, schema_name};
+use sql_catalog::catalog::{
+    Descriptor, IndexDescriptor, IndexKind, IndexState, TableDescriptor, schema_name,
+};
 use sql_catalog::privilege::member::has_privileges_of;
+use sql_plan::table::for_build;
 use sql_runtime::access::{ExecContext, Steps};
 use sql_syntax::ddl::Reindexed;
 use sql_types::{Oid, Result, SqlError, SqlState};
@@ -54,23 +57,10 @@ pub(in crate::ddl) async fn run(
             let message = "concurrent index creation for exclusion constraints is not supported";
             return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
         }
-        if index.has_segments {
-            Box::pin(rebuild_segments(oid, &table, cx)).await?;
-            continue;
+        match concurrently && index.has_entries() && online::may(cx, &table, &index) {
+            true => online::rebuild(cx, &table, &index).await?,
+            false => rebuild(oid, cx).await?,
         }
-        // The rows themselves are the primary index.
-        if !index.has_entries() {
-            continue;
-        }
-        if table.partitioned.is_some() {
-            upgrade_partitioned(oid, &table, cx).await?;
-            continue;
-        }
-        if concurrently && online::may(cx, &table, &index) {
-            online::rebuild(cx, &table, &index).await?;
-            continue;
-        }
-        rebuild_index(oid, cx).await?;
     }
     Ok(())
 }
@@ -94,52 +84,47 @@ async fn move_all(
     Ok(())
 }
 
-/// Rebuilds an index that has entries, under an exclusive lock on its table.
-pub fn rebuild_index<'a>(oid: Oid, cx: &'a mut ExecContext<'_>) -> BoxFuture<'a, Result<()>> {
+/// Rebuilds an index in this transaction.
+pub(in crate::ddl) fn rebuild<'a>(oid: Oid, cx: &'a mut ExecContext<'_>) -> BoxFuture<'a, Result<()>> {
     Box::pin(async move {
-        let Some(index) = cx.txn.catalog().snapshot().index(oid).cloned() else { return Ok(()) };
-        let mut table = current(cx, index.table)?;
-        let mut index = for_build(cx, &table, index)?;
-        change::exclude_users(cx, &table).await?;
-        let old = rewrite::codec(cx, table.oid)?.index_spans(oid);
-        index.number = table.next_index_number;
-        table.next_index_number += 1;
-        change::replace(cx, Descriptor::Index(index)).await?;
-        change::replace(cx, Descriptor::Table(table.clone())).await?;
-        rewrite::fill_index(cx, &table, oid).await?;
-        for old in old {
-            truncate::drop_storage(cx, old).await?;
+        let Some(old) = cx.txn.catalog().snapshot().index(oid).cloned() else { return Ok(()) };
+        let (table, old_format) = (current(cx, old.table)?, old.format);
+        let new = for_build(old, &table, cx.txn.catalog().snapshot())?;
+        if new.has_entries() && table.partitioned.is_none() {
+            return refill(new, table, cx).await;
+        }
+        let has_segments = new.kind() == IndexKind::Segments;
+        // The index of a partitioned table has no entries, but tells the planner which entries its parts have.
+        if new.format != old_format && (has_segments || new.has_entries()) {
+            change::annotate(cx, Descriptor::Table(table.clone())).await?;
+            change::replace(cx, Descriptor::Index(new)).await?;
+        }
+        if has_segments {
+            // This blocks neither readers nor writers.
+            change::exclude_ddl(cx, &table).await?;
+            vector::build(cx, &table, oid).await?;
         }
         Ok(())
     })
 }
 
-/// Rebuilds a vector index in place, which blocks neither readers nor writers.
-async fn rebuild_segments(oid: Oid, table: &TableDescriptor, cx: &mut ExecContext<'_>) -> Result<()> {
-    change::exclude_ddl(cx, table).await?;
-    let Some(old) = cx.txn.catalog().snapshot().index(oid).cloned() else { return Ok(()) };
-    let table = current(cx, table.oid)?;
-    if !old.has_segments {
-        let new = for_build(cx, &table, old)?;
-        change::replace(cx, Descriptor::Index(new)).await?;
-        change::annotate(cx, Descriptor::Table(table.clone())).await?;
+/// Writes the entries of an index to new storage, under an exclusive lock on its table.
+async fn refill(
+    mut index: IndexDescriptor,
+    mut table: TableDescriptor,
+    cx: &mut ExecContext<'_>,
+) -> Result<()> {
+    change::exclude_users(cx, &table).await?;
+    let (oid, old) = (index.oid, rewrite::codec(cx, table.oid)?.index_spans(index.oid));
+    index.number = table.next_index_number;
+    table.next_index_number += 1;
+    change::replace(cx, Descriptor::Index(index)).await?;
+    change::replace(cx, Descriptor::Table(table.clone())).await?;
+    rewrite::fill_index(cx, &table, oid).await?;
+    for old in old {
+        truncate::drop_storage(cx, old).await?;
     }
-    vector::build(cx, &table, oid).await
-}
-
-/// The index of a partitioned table has no entries, but tells the planner which entries its parts have.
-async fn upgrade_partitioned(oid: Oid, table: &TableDescriptor, cx: &mut ExecContext<'_>) -> Result<()> {
-    let Some(old) = cx.txn.catalog().snapshot().index(oid).cloned() else { return Ok(()) };
-    let new = for_build(cx, table, old.clone())?;
-    let entries = |index: &IndexDescriptor| {
-        (index.inverted, index.version_2_entries, index.collation_keys, index.stores_included)
-    };
-    if entries(&new) == entries(&old) {
-        return Ok(());
-    }
-    cx.txn.catalog().snapshot().reject_unmigrated(table)?;
-    change::replace(cx, Descriptor::Index(new)).await?;
-    change::annotate(cx, Descriptor::Table(table.clone())).await
+    Ok(())
 }
 
 struct Named {

@@ -1,156 +1,116 @@
-//! The catalog entries that the partitions of an unmigrated table get.
-//!
-//! A partition stores rows as its table did: the same column numbers, row layouts, key and index numbers.
+//! Gives stored expressions and queries the bindings that their release did not record (`catalog::bindings`). A name keeps the meaning
+//! that it has at the time of the migration. A text that does not bind stays as it is.
 
-use sql_catalog::catalog::{
-    CatalogSnapshot, Column, Descriptor, ForeignKey, IndexDescriptor, Partition, PartitionBound,
-    TableDescriptor, Trigger, stored_functions,
-};
-use sql_runtime::access::ExecContext;
-use sql_runtime::node::SqlNode;
-use sql_state::shared::backups::DataSnapshot;
-use sql_types::quote::quote_identifier;
-use sql_types::{Oid, Result};
+use crate::ddl::respell::Edits;
+use crate::ddl::stored::{for_each_text, named_by_oid, queries_of};
+use sql_bind::bind::{Mentions, TextKind, mentions};
+use sql_catalog::catalog::store::encode;
+use sql_catalog::catalog::{CatalogSnapshot, Descriptor, StoredQuery};
+use sql_state::info::SessionInfo;
+use sql_syntax::lexer::{end_of, offset_of, tokens};
+use sql_types::{Oid, SqlState};
+use sqlparser::tokenizer::Token;
 
-use super::rows::has_strays;
-use crate::ddl::names::made_up;
-use crate::ddl::table::fresh_storage;
+/// Up to format 2, this function took the `halfvec` form for an argument that fits several.
+const NORM: &str = "l2_norm";
 
-/// Makes the partitions of `whole` tables of their own in `catalog`, and returns what is new or changed there, each table
-/// before its indexes. The rows are still where `data_snapshot` has them, in the storage of `whole`.
-pub(in crate::ddl) async fn separate(
-    catalog: &mut CatalogSnapshot,
-    whole: &TableDescriptor,
-    data_snapshot: &dyn DataSnapshot,
-    cx: &mut ExecContext<'_>,
-) -> Result<Vec<Descriptor>> {
-    let mut changed = vec![];
-    for partition in catalog.children(whole.oid).cloned().collect::<Vec<_>>() {
-        changed.extend(equip(catalog, whole, partition, cx.node).await?);
+/// Returns the object with its texts converted, or `None` if they are current.
+pub(super) fn converted(old: &Descriptor, catalog: &CatalogSnapshot) -> Option<Descriptor> {
+    let is_closed = catalog.table(old.oid()).is_some_and(|table| catalog.reject_unmigrated(table).is_err());
+    let has_texts = old.any_expression(|_| true) || !old.stored_queries().is_empty();
+    if !has_texts || is_closed || super::is_temporary(old, catalog) {
+        return None;
     }
-    if has_strays(data_snapshot, catalog, whole, cx).await? {
-        let rest = default_partition(catalog, whole, cx).await?;
-        tracing::warn!(
-            table = &*whole.name,
-            partition = &*rest.name,
-            "rows that no partition takes go to a new default partition"
-        );
-        changed.extend(equip(catalog, whole, rest, cx.node).await?);
-    }
-    Ok(changed)
-}
-
-/// For the rows that have outlived their partition: it was temporary, or a trigger preserved them when it was dropped.
-async fn default_partition(
-    catalog: &CatalogSnapshot,
-    whole: &TableDescriptor,
-    cx: &mut ExecContext<'_>,
-) -> Result<TableDescriptor> {
-    let is_type = |name: &str| catalog.user_type(whole.schema, name).is_some();
-    let name = made_up(catalog, whole.schema, &whole.name, &[], "default", is_type);
-    let mut checks = whole.checks.clone();
-    for check in &mut checks {
-        (check.oid, check.comment) = (cx.node.next_oid().await?, None);
-    }
-    Ok(TableDescriptor {
-        oid: cx.node.next_oid().await?,
-        database: whole.database,
-        name,
-        schema: whole.schema,
-        owner: whole.owner,
-        storage_id: fresh_storage(cx, whole).await?,
-        persistence: whole.persistence,
-        checks,
-        partition: Some(Partition { of: whole.oid, bound: PartitionBound::Default, has_rows: true }),
-        ..TableDescriptor::default()
-    })
-}
-
-/// One partition and its indexes; `catalog` gets them too.
-async fn equip(
-    catalog: &mut CatalogSnapshot,
-    whole: &TableDescriptor,
-    mut table: TableDescriptor,
-    node: &SqlNode,
-) -> Result<Vec<Descriptor>> {
-    table.columns = whole.columns.iter().map(|column| inherited(column, &table)).collect();
-    table.checks.iter_mut().for_each(|check| check.inherited = true);
-    table.partition.iter_mut().for_each(|partition| partition.has_rows = true);
-    table.key_columns.clone_from(&whole.key_columns);
-    table.layouts.clone_from(&whole.layouts);
-    table.next_index_number = whole.next_index_number;
-    for key in &whole.foreign_keys {
-        let oid = node.next_oid().await?;
-        table.foreign_keys.push(ForeignKey { oid, parent: key.oid, comment: None, ..key.clone() });
-    }
-    for trigger in whole.triggers.iter().filter(|trigger| trigger.each_row) {
-        let oid = node.next_oid().await?;
-        let mut copy = Trigger { oid, parent: trigger.oid, comment: None, ..trigger.clone() };
-        if let Some(constraint) = &mut copy.constraint {
-            constraint.oid = node.next_oid().await?;
+    let (home, mut new) = (Home { catalog, schema: old.schema().unwrap_or(Oid::PUBLIC) }, old.clone());
+    for_each_text(&mut new, catalog, &mut |text, kind| {
+        if let Some(converted) = home.expression(text.clone(), kind) {
+            *text = converted;
         }
-        table.triggers.push(copy);
-    }
-    let mut objects = vec![];
-    for index in catalog.indexes_of(whole.oid).cloned().collect::<Vec<_>>() {
-        let copy = copy_of(catalog, &index, &table, node).await?;
-        if index.oid == whole.primary_key {
-            table.primary_key = copy.oid;
+    });
+    for query in queries_of(&mut new) {
+        if let Some(converted) = home.query(query.clone(), old.oid()) {
+            *query = converted;
         }
-        catalog.put(Descriptor::Index(copy.clone()));
-        objects.push(Descriptor::Index(copy));
     }
-    catalog.put(Descriptor::Table(table.clone()));
-    objects.insert(0, Descriptor::Table(table));
-    Ok(objects)
+    (encode(old).ok()? != encode(&new).ok()?).then_some(new)
 }
 
-/// A column of the partitioned table in a partition, which has comments and privileges of its own.
-fn inherited(column: &Column, partition: &TableDescriptor) -> Column {
-    let own = partition.column(column.number);
-    let (comment, acl) = own.map_or((None, None), |own| (own.comment.clone(), own.acl.clone()));
-    Column { identity: None, inherited: !column.dropped, comment, acl, ..column.clone() }
+/// The schema of an object, from which the names in its texts are resolved.
+struct Home<'c> {
+    catalog: &'c CatalogSnapshot,
+    schema: Oid,
 }
 
-async fn copy_of(
-    catalog: &CatalogSnapshot,
-    index: &IndexDescriptor,
-    table: &TableDescriptor,
-    node: &SqlNode,
-) -> Result<IndexDescriptor> {
-    let name = name_of(catalog, index, table);
-    Ok(IndexDescriptor {
-        oid: node.next_oid().await?,
-        name,
-        schema: table.schema,
-        table: table.oid,
-        constraint: if index.constraint == Oid::NONE { Oid::NONE } else { node.next_oid().await? },
-        parent: index.oid,
-        comment: None,
-        constraint_comment: None,
-        clustered: false,
-        replica_identity: false,
-        ..index.clone()
-    })
+impl Home<'_> {
+    fn expression(&self, mut text: String, kind: TextKind<'_>) -> Option<String> {
+        for _ in 0..calls_of_norm(&text) {
+            let Some(cast) = cast_to_halfvec(&text, &self.mentions(&text, kind)) else { break };
+            cast.apply(&mut text);
+        }
+        let found = Some(self.mentions(&text, kind)).filter(|found| found.is_whole)?;
+        // Other expressions have always named their functions by OID.
+        if let TextKind::Trigger(_) = kind {
+            text = named_by_oid(text, found.functions);
+        }
+        found.bindings.attach_to(&mut text);
+        Some(text)
+    }
+
+    fn query(&self, mut query: StoredQuery, object: Oid) -> Option<StoredQuery> {
+        let bind = |query: &StoredQuery| {
+            self.mentions(&query.text, TextKind::Query(query, self.catalog.function(object)))
+        };
+        for _ in 0..calls_of_norm(&query.text) {
+            let Some(cast) = cast_to_halfvec(&query.text, &bind(&query)) else { break };
+            cast.apply_to_query(&mut query);
+        }
+        let found = Some(bind(&query)).filter(|found| found.is_whole)?;
+        Some(StoredQuery { types: found.bindings.objects, row_types: found.bindings.row_types, ..query })
+    }
+
+    /// The path begins with the schemas that the binder searches when the text is used (`bind::search`). In a default, a name that
+    /// is in none of them most likely means the column's type.
+    fn mentions(&self, text: &str, kind: TextKind<'_>) -> Mentions {
+        let (relations, ty) = match kind {
+            TextKind::Query(query, _) => (&query.relations[..], None),
+            TextKind::Policy(_, relations) => (relations, None),
+            TextKind::Value(_, ty) => (&[][..], ty),
+            TextKind::Trigger(_) => (&[][..], None),
+        };
+        let mut path = vec![kind.table().map_or(self.schema, |table| table.schema)];
+        path.extend(relations.iter().filter_map(|it| self.catalog.get(it.oid)?.schema()));
+        path.extend([Oid::PUBLIC, self.schema]);
+        path.extend(ty.and_then(|ty| self.catalog.type_by_oid(ty.oid)).map(|ty| ty.schema));
+        let session = SessionInfo {
+            search_path: path.into(),
+            role: Oid::BOOTSTRAP_ROLE,
+            superuser: true,
+            ..SessionInfo::neutral()
+        };
+        mentions(self.catalog, &session, &session.search_path, text, kind)
+    }
 }
 
-/// The name that PostgreSQL would give a partition's part of an index.
-fn name_of(catalog: &CatalogSnapshot, index: &IndexDescriptor, table: &TableDescriptor) -> String {
-    // An expression has user-defined functions by OID.
-    let shown = |name: String| {
-        let called = stored_functions(&quote_identifier(&name)).next().and_then(|oid| catalog.function(oid));
-        called.map_or(name, |function| function.name.clone())
-    };
-    let columns: Vec<String> = index.column_names(table).into_iter().map(shown).collect();
-    let (columns, suffix) = match (index.primary, index.constraint) {
-        (true, _) => (vec![], "pkey"),
-        (false, Oid::NONE) => (columns, "idx"),
-        (false, _) => (columns, "key"),
-    };
-    let columns: Vec<&str> = columns.iter().map(String::as_str).collect();
-    let is_constraint = |name: &str| {
-        table.checks.iter().any(|check| check.name == name)
-            || table.foreign_keys.iter().any(|key| key.name == name)
-    };
-    made_up(catalog, table.schema, &table.name, &columns, suffix, is_constraint)
+fn calls_of_norm(text: &str) -> usize {
+    text.to_ascii_lowercase().matches(NORM).count()
+}
+
+/// Returns the edits that cast the argument, if the text fails to bind at an ambiguous call of `l2_norm`.
+fn cast_to_halfvec(text: &str, found: &Mentions) -> Option<Edits> {
+    let error = found.error.as_ref().filter(|it| it.code() == SqlState::AMBIGUOUS_FUNCTION)?;
+    let call = error.fields().at.filter(|_| error.message().contains(NORM))?;
+    let (mut depth, mut start) = (0, None);
+    for token in tokens(text).ok()?.into_iter().filter(|token| offset_of(token.span) >= Some(call)) {
+        match token.token {
+            Token::LParen => (depth, start) = (depth + 1, start.or(end_of(token.span))),
+            Token::RParen if depth == 1 => {
+                let (start, end) = (start?, offset_of(token.span)?);
+                let edits = [(start..start, "(".to_owned()), (end..end, ")::halfvec".to_owned())];
+                return Some(Edits::new(edits.into_iter()));
+            }
+            Token::RParen => depth -= 1,
+            _ => {}
+        }
+    }
+    None
 }

@@ -1,10 +1,8 @@
 //! One database as a backup has it. `database_scope` lists what is read of it: the two change together.
-//!
-//! No record has a feature that this build does not know: the files of a backup name theirs, and are rejected for them.
 
 use super::notice;
 use crate::ddl::duplicate::lasting;
-use crate::ddl::migrate::separate;
+use crate::ddl::migrate::{restored_definitions, separate};
 use crate::ddl::names::no_database;
 use sql_catalog::catalog::store::{
     catalog_span, counters_span, decode, descriptors_span, sequence_key, sequences_span,
@@ -54,6 +52,7 @@ impl RestoreSource {
         cx.notices.extend(data_snapshot.notices());
         let mut catalog = catalog?;
         let unfinished = take_unfinished(&mut catalog);
+        restored_definitions(&mut catalog);
         for (key, value) in
             read(&*data_snapshot, counters_span(), |key, value| Ok((key.to_vec(), value.to_vec()))).await?
         {
@@ -74,6 +73,7 @@ impl RestoreSource {
             self.catalog.remove(partition);
         }
         separate(&mut self.catalog, &whole, &*self.data_snapshot, cx).await?;
+        restored_definitions(&mut self.catalog);
         self.holders.insert(table);
         Ok(())
     }

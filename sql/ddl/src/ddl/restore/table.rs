@@ -10,7 +10,7 @@ use super::{notice, references, tablespaces, texts};
 use crate::ddl::duplicate::{count_from, lasting};
 use crate::ddl::table::fresh_storage;
 use crate::ddl::tablespace::regions;
-use crate::ddl::{change, index, names};
+use crate::ddl::{change, index, migrate, names};
 use sql_catalog::catalog::{CatalogSnapshot, Descriptor, IndexDescriptor, TableDescriptor, schema_name};
 use sql_runtime::access::ExecContext;
 use sql_syntax::backup::TableName;
@@ -73,6 +73,7 @@ pub(super) async fn restore(
     let may_differ =
         |old: &TableDescriptor| has_moved || has_user_types(old) || then.indexes_of(old.oid).any(is_computed);
     Translation { source, here: &here, oids: &oids }.fill(&tables, may_differ, cx).await?;
+    migrate::restored_indexes(&Vec::from_iter(own.iter().map(|table| oids.of(*table))), cx).await?;
     for table in &tables {
         // A partition's part of a key comes with the key.
         let keys = table.foreign_keys.iter().filter(|key| key.parent == Oid::NONE || table.oid == old.oid);
@@ -258,10 +259,7 @@ fn free_name(name: &str, (old, new): (&str, &str), is_taken: impl Fn(&str) -> bo
 /// The functions and types that it names may give other results here: the entries are rebuilt.
 fn is_computed(index: &IndexDescriptor) -> bool {
     // A user-defined collation of the same name may have another locale here.
-    index.collation_keys
-        || index.stores_included
-        || index.predicate.is_some()
-        || index.columns.iter().any(|column| column.expr.is_some())
+    index.format.is_collated() || index.format.is_covering() || index.expressions().next().is_some()
 }
 
 /// Notices of what was not finished, and of what other objects had to do with the table.

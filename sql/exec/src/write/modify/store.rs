@@ -33,8 +33,7 @@ impl ModifyExecutor<'_, '_> {
         let mut row = vec![];
         self.codec().encode_row(values, &mut row)?;
         let mut large = vec![];
-        let shortened =
-            move_out(self.cx.node, self.codec(), (key, &row), |key, value| large.push((key, value)))?;
+        let shortened = move_out(self.codec(), (key, &row), |key, value| large.push((key, value)))?;
         let row = shortened.unwrap_or(row);
         if self.codec().has_row_id() {
             // Such a row takes no lock, which is where other writes check the size of the buffer.
@@ -60,12 +59,12 @@ impl ModifyExecutor<'_, '_> {
 
     pub(super) fn entries(&self, index: usize, values: &[Datum], key: &[u8]) -> Result<Entries> {
         let codec = self.codec();
-        codec.indexes[index].entries(values, codec.key_suffix(key), &self.eval)
+        codec.indexes[index].new_entries(values, codec.key_suffix(key), &self.eval)
     }
 
     /// The entries to remove for a stored row. If an indexed function now fails for it, they stay behind as orphans.
     pub(super) fn old_entries(&self, index: usize, old: &[Datum], key: &[u8]) -> Result<Entries> {
-        match self.entries(index, old, key) {
+        match self.codec().indexes[index].entries(old, self.codec().key_suffix(key), &self.eval) {
             Err(_) if self.codec().indexes[index].may_have_orphans => {
                 self.cx.cancel.check().map(|()| Entries::new())
             }

@@ -1,6 +1,6 @@
 //! Indexes that exist only in a private copy of the catalog. A plan that is made with them must not run.
 
-use crate::table::{TableCodec, can_store_included, is_collated};
+use crate::table::{TableCodec, for_build};
 use sql_catalog::catalog::{CatalogSnapshot, Descriptor, IndexDescriptor, TxnCatalog};
 use sql_types::{Oid, Result, SqlError};
 use std::sync::Arc;
@@ -13,11 +13,7 @@ pub fn completed(index: IndexDescriptor, catalog: &CatalogSnapshot) -> Result<In
     let table = catalog.table(index.table).ok_or_else(|| SqlError::internal("an index without its table"))?;
     let number = (FIRST_OID..).find(|oid| catalog.get(Oid(*oid)).is_none()).unwrap_or(FIRST_OID);
     let (name, database, schema) = (format!("<{number}>{}", index.name), table.database, table.schema);
-    let mut index =
-        IndexDescriptor { oid: Oid(number), number, name, database, schema, ..index }.rebuilt(table, catalog);
-    index.collation_keys = is_collated(&index, table, catalog)?;
-    index.stores_included = can_store_included(&index);
-    Ok(index)
+    for_build(IndexDescriptor { oid: Oid(number), number, name, database, schema, ..index }, table, catalog)
 }
 
 /// Fails if the table cannot have the index.

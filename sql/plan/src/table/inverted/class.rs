@@ -94,14 +94,6 @@ impl Class {
 
     /// As `of`, for GiST and SP-GiST.
     pub(super) fn of_gist(class: Oid, ty: Oid, catalog: &CatalogSnapshot) -> Option<Class> {
-        if is_indexable_range(ty) {
-            return Some(Class::Ranges);
-        }
-        Class::of(class, ty, catalog).filter(|class| matches!(class, Class::Whole(_)))
-    }
-
-    /// As `of_gist`, with `IndexDescriptor::version_2_entries`.
-    pub(super) fn of_gist_2(class: Oid, ty: Oid, catalog: &CatalogSnapshot) -> Option<Class> {
         match ty {
             _ if class == GIST_TRGM_OPS => Class::of(GIN_TRGM_OPS, ty, catalog),
             Oid::TSVECTOR | Oid::HSTORE | Oid::INT4_ARRAY => Class::of(Oid::NONE, ty, catalog),
@@ -109,7 +101,8 @@ impl Class {
             Oid::LTREE => Some(Class::LabelPath),
             Oid::POINT | Oid::BOX | Oid::CIRCLE | Oid::POLYGON => Some(Class::BoundingBox(ty)),
             Oid::CUBE | Oid::EARTH => Some(Class::BoundingBox(Oid::CUBE)),
-            _ => Class::of_gist(class, ty, catalog),
+            _ if is_indexable_range(ty) => Some(Class::Ranges),
+            _ => Class::of(class, ty, catalog).filter(|class| matches!(class, Class::Whole(_))),
         }
     }
 

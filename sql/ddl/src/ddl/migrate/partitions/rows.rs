@@ -61,13 +61,13 @@ fn key_columns(partitions: &Partitions) -> Vec<usize> {
     columns.collect()
 }
 
-/// Writes the rows and index entries of `whole` to the partitions that it has in `catalog`; the number of rows.
+/// Writes the rows and index entries of `whole` to the partitions that it has in `catalog`.
 pub(super) async fn spread(
     view: &ReadView,
     catalog: &CatalogSnapshot,
     whole: &TableDescriptor,
     cx: &mut ExecContext<'_>,
-) -> Result<u64> {
+) -> Result<()> {
     let (codec, partitions) = (TableCodec::of(catalog, whole.oid)?, Partitions::of(catalog, whole.oid)?);
     let each = 1 + codec.indexes.len();
     let places = catalog.children(whole.oid).enumerate();
@@ -84,12 +84,11 @@ pub(super) async fn spread(
         key: vec![],
         last_report: Instant::now(),
     };
-    let rows = spreader.rows(cx).await?;
+    spreader.rows(cx).await?;
     for (at, index) in codec.indexes.iter().enumerate().filter(|(_, index)| is_computed(index)) {
         spreader.entries(1 + at, index, cx).await?;
     }
-    spreader.filler.finish(cx).await?;
-    Ok(rows)
+    spreader.filler.finish(cx).await
 }
 
 /// Its entries cannot be derived from a row without calling functions.
@@ -115,7 +114,7 @@ struct Spreader<'s> {
 
 impl Spreader<'_> {
     /// With the entries of the indexes over plain columns.
-    async fn rows(&mut self, cx: &mut ExecContext<'_>) -> Result<u64> {
+    async fn rows(&mut self, cx: &mut ExecContext<'_>) -> Result<()> {
         let codec = self.codec;
         let plain: Vec<_> = codec.indexes.iter().enumerate().filter(|(_, it)| !is_computed(it)).collect();
         let (mut scan, mut block) = (DataSnapshot::scan(self.view, codec.span()), KvBlock::default());
@@ -135,7 +134,7 @@ impl Spreader<'_> {
             self.filler.write_if_full(cx).await?;
             self.report("rows", rows);
         }
-        Ok(rows)
+        Ok(())
     }
 
     /// Each entry of an index goes where its row has gone.

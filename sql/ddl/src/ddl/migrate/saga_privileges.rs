@@ -1,40 +1,24 @@
-//! Older builds applied default privileges to the tables of `pg_saga`. A grantee could then add triggers and foreign keys,
-//! through which its code runs as the superuser when the server writes. This module decides what the upgrade removes.
+//! Version 0.1.0 applied default privileges to the tables of `pg_saga`. A grantee could then add triggers and foreign keys,
+//! through which its code runs as the superuser when the server writes. This module decides what the migration removes.
 
+use sql_catalog::catalog::{AclItem, CatalogSnapshot, Descriptor, TableDescriptor, Trigger};
+use sql_catalog::privilege::Object;
+use sql_catalog::privilege::member::is_superuser;
 use sql_syntax::words::{ObjectKind, Privileges};
-use sql_types::{Oid, Result, SqlError, SqlState};
+use sql_types::Oid;
 
-use super::Object;
-use super::member::is_superuser;
-use crate::catalog::sagas::is_protected;
-use crate::catalog::{AclItem, CatalogSnapshot, Descriptor, TableDescriptor, Trigger};
-
-/// An object as the upgrade leaves it.
-pub struct Protected {
-    pub object: Descriptor,
+/// An object as the migration leaves it.
+pub(super) struct Protected {
+    pub(super) object: Descriptor,
     /// The roles that lose privileges.
-    pub revoked: Vec<Oid>,
+    pub(super) revoked: Vec<Oid>,
     /// The names of the triggers and foreign keys that it loses.
-    pub dropped: Vec<String>,
+    pub(super) dropped: Vec<String>,
 }
 
-/// The objects of an unprotected database that have to change.
-pub fn protect(catalog: &CatalogSnapshot) -> Vec<Protected> {
-    let mut changed: Vec<_> =
-        catalog.objects().filter_map(|object| protect_object(catalog, object)).collect();
-    changed.sort_unstable_by_key(|protected| protected.object.oid());
-    changed
-}
-
-/// 55000 while a write to the tables could run another role's code.
-pub fn reject_untrusted(catalog: &CatalogSnapshot) -> Result<()> {
-    if is_protected(catalog) || protect(catalog).iter().all(|protected| protected.dropped.is_empty()) {
-        return Ok(());
-    }
-    let message =
-        "sagas are paused until the upgrade has removed other roles' triggers and foreign keys from pg_saga";
-    Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
-        .with_hint("End the transactions in pg_prepared_xacts."))
+/// Returns the objects that have to change, oldest first.
+pub(super) fn protect(catalog: &CatalogSnapshot) -> Vec<Protected> {
+    catalog.objects().filter_map(|object| protect_object(catalog, object)).collect()
 }
 
 fn protect_object(catalog: &CatalogSnapshot, old: &Descriptor) -> Option<Protected> {
