@@ -1,6 +1,6 @@
 #!/bin/sh
 # The driver matrix: every driver does the same things against the server in PGHOST, PGPORT, PGUSER, PGPASSWORD,
-# PGSSLMODE=verify-full and PGSSLROOTCERT. `make drivers` starts a server and calls this; arguments choose drivers.
+# PGSSLMODE=verify-full and PGSSLROOTCERT. `make long T=drivers` starts a server and calls this; arguments choose drivers.
 set -u
 here=$(cd "$(dirname "$0")" && pwd)
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb/clients

@@ -1,5 +1,5 @@
 #!/bin/sh
-# `make api-fuzz`: schemathesis against the HTTP API of the server that with-server has started. Arguments go to schemathesis.
+# `make long T=api-fuzz`: schemathesis against the HTTP API of the server that with-server has started. Arguments go to schemathesis.
 set -eu
 with_python=$(realpath "$(dirname "$0")/../with-python.sh")
 

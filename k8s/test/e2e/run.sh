@@ -1,6 +1,6 @@
 #!/bin/sh
 # Tests the images, the chart and the operator $2 with the server $1 on a real control plane (__main__.py).
-# `make test-kubernetes` calls this.
+# `make long T=kubernetes` calls this.
 set -eu
 : "${2:?usage: run.sh PATH-OF-PHANTOMDB PATH-OF-OPERATOR [--older PATH] [--max-wait SECONDS] [--jobs N] [TEST ...]}"
 [ "$(id -u)" -eq 0 ] || { echo "test-kubernetes: needs root" >&2; exit 1; }

@@ -1,6 +1,6 @@
 //! The parser against PostgreSQL's own grammar: both accept or both reject, errors worded alike.
 //!
-//! `grammar/*.verdicts` hold what the real grammar says; `make grammar-verdicts` writes them again.
+//! `grammar/*.verdicts` hold what the real grammar says; `make long T=grammar-verdicts` writes them again.
 
 /// Statements of every kind, one per line; `#` starts a comment line, `!known ` marks a difference that
 /// is known and listed in docs/limits.md or a page that it links to.
@@ -13,11 +13,11 @@ const ERROR_VERDICTS: &str = include_str!("grammar/errors.verdicts");
 fn with_verdicts(statements: &'static str, verdicts: &'static str) -> Vec<(&'static str, &'static str)> {
     let lines = statements.lines().filter(|l| !l.is_empty() && !l.starts_with('#'));
     let pairs: Vec<_> = lines.zip(verdicts.lines()).collect();
-    assert_eq!(pairs.len(), verdicts.lines().count(), "run `make grammar-verdicts`");
+    assert_eq!(pairs.len(), verdicts.lines().count(), "run `make long T=grammar-verdicts`");
     for (line, verdict) in &pairs {
         assert!(
             verdict.ends_with(line.strip_prefix("!known ").unwrap_or(line)),
-            "run `make grammar-verdicts`"
+            "run `make long T=grammar-verdicts`"
         );
     }
     pairs

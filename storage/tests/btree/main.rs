@@ -2,7 +2,7 @@
 //!
 //! `run` makes random operations on an engine and a model. `model` compares the two, `faults` does so after crashes, errors and
 //! full disks, and `damage` after flipped bytes. `format` decodes a file by its specification, and `space` looks at the
-//! memory and the disk that it takes. `make btree-cases` runs many more cases.
+//! memory and the disk that it takes. `make long T=btree-cases` runs many more cases.
 
 mod damage;
 mod faults;

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Runs unchanged applications on the server in PGHOST, PGPORT and PGUSER, each in a new database apps_NAME.
-# `make apps` starts a server and calls this; arguments choose applications. See docs/using/applications.md.
+# `make long T=apps` starts a server and calls this; arguments choose applications. See docs/using/applications.md.
 set -u
 here=$(cd "$(dirname "$0")" && pwd)
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb/clients/apps

@@ -7,7 +7,7 @@
 //! 3. When all work has finished no lock, record or spill area is left.
 //! 4. A seed that runs again does the same, step by step.
 //!
-//! `make sim` runs many seeds and says what they have covered; `PHANTOM_SEED=n` runs one.
+//! `make long T=sim` runs many seeds and says what they have covered; `PHANTOM_SEED=n` runs one.
 
 use std::panic::{catch_unwind, resume_unwind};
 use std::sync::Arc;

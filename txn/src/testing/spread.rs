@@ -11,7 +11,7 @@
 //! Tasks interleave only where they wait, so races between threads are left to `recalls` and `txn/schedules`. Calls that block
 //! their thread for a round trip, such as `LockSession::try_lock`, cannot be simulated.
 //!
-//! `make sim` runs many seeds. `PHANTOM_SEED=n` runs one, and with `PHANTOM_TRACE=1` prints every fault and message.
+//! `make long T=sim` runs many seeds. `PHANTOM_SEED=n` runs one, and with `PHANTOM_TRACE=1` prints every fault and message.
 
 mod applications;
 mod capacity;

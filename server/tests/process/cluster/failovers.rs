@@ -150,9 +150,9 @@ async fn a_handover_ends_no_transaction_that_is_relayed_to_the_successor() {
     }
 }
 
-/// `make survivors` kills more often, and shows the pauses.
+/// `make long T=survivors` kills more often, and shows the pauses.
 #[tokio::test(flavor = "multi_thread")]
-#[expect(clippy::print_stdout, reason = "the measurement of `make survivors`")]
+#[expect(clippy::print_stdout, reason = "the measurement of `make long T=survivors`")]
 async fn kills_of_the_meta_leader_fail_no_transaction_of_another_node() {
     let kills = std::env::var("PHANTOM_KILLS").map_or(2, |kills| kills.parse().unwrap());
     let mut nodes = bank().await;

@@ -1,5 +1,5 @@
 //! What the `applications` cost on 3 to 24 nodes: one transaction at a time, and with processors that are the limit.
-//! `make sim-capacity` prints both.
+//! `make long T=sim-capacity` prints both.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -153,7 +153,7 @@ fn six_nodes_run_nearly_twice_the_tenants_of_three() {
 }
 
 #[test]
-#[ignore = "minutes: make sim-capacity"]
+#[ignore = "minutes: make long T=sim-capacity"]
 fn tenants_scale_to_24_nodes_and_an_orm_to_12() {
     assert!(gains(Application::Tenant, &SIZES).iter().all(|gain| *gain >= 1.8));
     // An ORM's transactions use all channels, whose batches shrink with each doubling. The last one gains next to nothing.

@@ -1,4 +1,4 @@
-//! Many nodes and ranges: whether they converge, and what they cost when they are idle. `make sim-scale` runs the large one.
+//! Many nodes and ranges: whether they converge, and what they cost when they are idle. `make long T=sim-scale` runs the large one.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -120,7 +120,7 @@ fn idle_ranges_add_no_packets() {
 }
 
 #[test]
-#[ignore = "minutes: make sim-scale"]
+#[ignore = "minutes: make long T=sim-scale"]
 fn a_hundred_nodes_and_twenty_thousand_ranges_converge() {
     passes_on(100, WITHOUT_ZONES, |cluster| {
         grow(cluster, 20_000);
