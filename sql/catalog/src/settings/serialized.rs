@@ -1,6 +1,7 @@
 //! A session's settings as names and canonical values, for another node.
 
 use super::{Context, Defaults, SettingSource, Settings, Values, find};
+use crate::catalog::migrate;
 use serde::{Deserialize, Serialize};
 use sql_types::Result;
 use std::sync::Arc;
@@ -71,6 +72,10 @@ impl Settings {
 
     /// Restores serialized settings, which the client already knows. Privileges were checked when they were set.
     pub fn resume(&mut self, serialized: &SerializedSettings) -> Result<()> {
+        // The session may come from a leader of the previous release.
+        let mut serialized = serialized.clone();
+        let lists = serialized.defaults.iter_mut().chain([&mut serialized.base, &mut serialized.session]);
+        lists.flatten().for_each(|(name, value)| migrate::setting(name, value));
         let [options, stored] = &serialized.defaults;
         self.begin_with_defaults(Arc::new(Defaults::of(options, stored)));
         for (name, value) in &serialized.base {

@@ -11,6 +11,7 @@ use sql_exec::write::exclusion::Candidate;
 use sql_plan::expr::CallContext;
 use sql_plan::expr::EvalContext;
 use sql_runtime::access::{ExecContext, TableReader};
+use sql_runtime::node::require_format;
 use sql_syntax::tablespace::of_key;
 use sql_system::pgcatalog::{class_for, operator_family};
 use sql_types::registry::{OperatorRow, Registry};
@@ -148,6 +149,9 @@ fn operator(
     };
     let name = if name == "!=" { "<>" } else { name };
     cx.txn.catalog().snapshot().reject_nondeterministic("an exclusion constraint", ty)?;
+    if cx.txn.catalog().snapshot().inexact_collation(ty).is_some() {
+        require_format(&cx.node.db, "an exclusion constraint with citext")?;
+    }
     let row = find_operator(cx.txn.catalog().snapshot(), name, ty.oid)?;
     let rejected =
         |message, detail| Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message).with_detail(detail));

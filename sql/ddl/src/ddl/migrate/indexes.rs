@@ -53,7 +53,12 @@ pub(super) async fn record_intact(indexes: Vec<Oid>, cx: &mut ExecContext<'_>) -
 pub(super) async fn rebuild(oid: Oid, cx: &mut ExecContext<'_>) -> Result<()> {
     let catalog = cx.txn.catalog().shared().clone();
     let Some(index) = catalog.index(oid).filter(|index| index.is_unmigrated()) else { return Ok(()) };
-    if !index.is_valid() && catalog.table(index.table).is_some_and(|table| table.partitioned.is_none()) {
+    let Some(table) = catalog.table(index.table) else { return Ok(()) };
+    // It may have been listed only because its expression did not bind before an earlier step.
+    if !needs_rebuild(index, table, &catalog) {
+        return record_intact(vec![oid], cx).await;
+    }
+    if !index.is_valid() && table.partitioned.is_none() {
         return Err(SqlError::new(SqlState::OBJECT_IN_USE, "a job is still building the index"));
     }
     reindex::rebuild(oid, cx).await

@@ -17,6 +17,7 @@ use sql_catalog::ir::rewrite;
 use sql_functions::is_hashable;
 use sql_plan::table::storable;
 use sql_runtime::access::ExecContext;
+use sql_runtime::node::require_format;
 use sql_syntax::ddl::{KeyElement, PartitionBy};
 use sql_syntax::words::FamilyKind;
 use sql_system::pgcatalog::expression::columns_read;
@@ -83,10 +84,11 @@ fn key_part(
     let base = cx.txn.catalog().snapshot().base_type(ty);
     part.class = operator_class(cx, table, &part, strategy, element)?;
     let collation = if under.is_some() { part.collation } else { base.collation };
-    cx.txn
-        .catalog()
-        .snapshot()
-        .reject_nondeterministic("a partition key", sql_types::types::TypeRef { collation, ..base })?;
+    let (catalog, collated) = (cx.txn.catalog().snapshot(), TypeRef { collation, ..base });
+    catalog.reject_nondeterministic("a partition key", collated)?;
+    if catalog.inexact_collation(collated).is_some() {
+        require_format(&cx.node.db, "a partition key with citext")?;
+    }
     match strategy {
         PartitionStrategy::Range if cx.txn.catalog().snapshot().sort_collation(collation).is_some() => {
             Err(SqlError::not_built("ranges of texts that are sorted by a linguistic collation")
