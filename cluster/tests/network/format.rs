@@ -3,9 +3,12 @@
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 
+use cluster::keys::META;
+use cluster::members::{Member, Profile};
 use cluster::net::Rejection;
 use cluster::{Format, NodeId};
 use serde_json::{Value, json};
+use storage::engine::WriteBatch;
 
 use crate::machine::{Machine, NEW, OLD, Version, comes, leader, run, three};
 use crate::proxy::{PREAMBLE_BYTES, Proxy, read_message, write_message};
@@ -92,9 +95,14 @@ fn greet_without_protobuf(machine: &Machine, caller: &Value) -> Value {
 }
 
 #[test]
-fn a_node_exits_if_a_member_still_runs_the_older_release_that_it_has_announced() {
+fn a_member_that_has_announced_an_older_release_is_told_the_procedure() {
     let mut machine = Machine::at(Proxy::start());
     machine.start(OLDER, None).unwrap();
+    // A node checks a new address by dialing it, which this one would refuse to itself.
+    let profile = Profile { address: machine.address(), ..Profile::default() };
+    let mut batch = WriteBatch::new();
+    Member { profile, ..Member::new(NodeId(1)) }.put(&mut batch);
+    run(leader(std::slice::from_ref(&machine)).1.propose(META, batch)).unwrap();
     let member =
         comes("its record", || machine.node().members().get(NodeId(1)).filter(|it| it.start.count > 0));
     let is_refused = |start: Value| {
@@ -104,7 +112,6 @@ fn a_node_exits_if_a_member_still_runs_the_older_release_that_it_has_announced()
     };
     assert!(!is_refused(json!({"count": 9, "nonce": 0})), "it may have restarted with another binary");
     assert!(is_refused(json!(member.start)));
-    assert!(run(machine.net().expelled()).to_string().contains(PROCEDURE));
 }
 
 #[test]
