@@ -12,8 +12,11 @@
 use crate::{Result, SqlError, SqlState};
 use std::cell::Cell;
 
+/// Bytes of stack that the checks divide as above.
+const CHECKED_STACK: usize = 128 << 20;
 /// Bytes of stack for a thread that runs statements. A page takes memory only between its use and the next `trim`.
-pub const THREAD_STACK: usize = 128 << 20;
+/// The sizes that `check_room` gets are those of optimized code. Unoptimized frames are several times as large, and get the rest.
+pub const THREAD_STACK: usize = if cfg!(debug_assertions) { 8 * CHECKED_STACK } else { CHECKED_STACK };
 
 /// A check does more than compare an address only when the stack has grown by this many bytes.
 const STEP: usize = 1 << 20;
@@ -40,7 +43,7 @@ struct Bounds {
 impl Bounds {
     fn of_this_thread() -> Bounds {
         let size = stacker::remaining_stack().expect("every supported system reports a thread's stack");
-        Bounds { top: address(), size: size.min(THREAD_STACK) }
+        Bounds { top: address(), size: size.min(CHECKED_STACK) }
     }
 
     fn call_limit(self) -> usize {
