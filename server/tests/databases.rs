@@ -44,8 +44,9 @@ async fn objects_that_would_break_or_change_others_are_rejected() {
         ("create table listed (t text collate caseless) partition by list (t)", "0A000"),
         ("create table single (t text collate caseless, exclude (t with =))", "0A000"),
         (
-            "create table keyed (t text primary key); alter table keyed alter t type text collate caseless",
-            "0A000",
+            "create table keyed (t text primary key); insert into keyed values ('a'), ('A');
+             alter table keyed alter t type text collate caseless",
+            "23505",
         ),
         (
             "set role installer; create extension pgcrypto;
