@@ -3,6 +3,8 @@
 set -eu
 cd "$(dirname "$0")/.."
 full() { [ -n "${FULL:-}" ]; }
+# size SHORT FULL
+size() { if full; then echo "$2"; else echo "$1"; fi; }
 if full; then profile=release release=--release; else profile=debug release=; fi
 . scripts/programs.sh
 
@@ -24,12 +26,16 @@ case $1 in
         if full; then cargo clippy --all-targets -- -D warnings; else CARGO_BUILD_WARNINGS=deny cargo build --bins --tests --examples; fi
         rust_tests -E "not ($simulated)"
         ;;
-    simulated) rust_tests --profile idle -E "$simulated" ;;
+    simulated)
+        full || export PHANTOM_SEEDS=4
+        rust_tests --profile idle -E "$simulated"
+        ;;
     sql)
         suites --jobs 2 --protocol extended sqllogic/suites
         for executor in auto batch; do
             suites --start-args="--locale=C.UTF-8 --icu-locale=en-US" --options "-c phantom.executor=$executor" sqllogic/locale
         done
+        suites --start-args=--locale=C.UTF-8 sqllogic/locale/citext_groups.slt sqllogic/locale/citext_keys.slt
         with_server -- kernel-diff --recorded sqllogic/kernels/recorded.tsv --accepted sqllogic/kernels/accepted.txt
         full || exit 0
         suites --jobs 2 --protocol simple sqllogic/suites
@@ -37,10 +43,12 @@ case $1 in
         ;;
     smoke)
         with_server -- system-tests protocol-diff --expected tests/protocol/expected
-        system_test crash-loop --rounds 5 --cancels 24
-        system_test powercut --cuts 10 --negative-control
+        system_test crash-loop --rounds "$(size 2 5)" --cancels "$(size 8 24)"
+        system_test powercut --cuts "$(size 5 10)" --negative-control
         system_test bad-input
-        python tests/nesting/fuzz.py --seed 1 --min-count 2000 --max-count 30000 --timeout-ms 100 --listed 30 --pumped 10
+        python tests/nesting/fuzz.py --seed 1 --min-count 2000 --max-count 30000 --timeout-ms 100 --listed "$(size 8 30)" --pumped "$(size 2 10)"
+        system_test sql-diff --cases "$(size 15 300)" --seed 1
+        full || exit 0
         system_test histories --kills 1
         bench tpcc --binary "$PHANTOM_BIN" --alone --warehouses 2 --percent 2 --terminals 8 --runs 1 --warm-up 0 --seconds 2
         system_test online-ddl --rows 100000 --idle-seconds 1 --snapshots 5
@@ -50,7 +58,6 @@ case $1 in
     diff)
         with_server -- python3 -B tests/documents/diff.py --cases 2000
         with_server -- python3 -B tests/documents/diff.py --typed --cases 300
-        system_test sql-diff --cases 300 --seed 1
         system_test sql-diff --kinds nested --cases 500 --seed 1
         system_test sql-diff --kinds routes --cases 6 --seed 1
         system_test plan-diff --cases 1000 --seed 1 --excessive 10 --steps 20 --tables 3 --searches 2
@@ -66,11 +73,12 @@ case $1 in
     commands) pytest client/tests tests/replication tests/encryption tests/vectors ;;
     services) pytest tests/sign_on tests/rotation sdk/test k8s/test docs/test ;;
     failover)
-        system_test failover --rounds 2 --stop-seconds 1 --hang-seconds 2 --rate 300
+        system_test histories --nodes 3 --spread --workloads "$(size lists lists,bank)" --transactions "$(size 600 2000)" --kills 1 --transfers 2
+        system_test failover --rounds "$(size 1 2)" --stop-seconds 1 --hang-seconds 2 --rate "$(size 50 300)"
+        full || exit 0
         system_test failover --faults manual --rounds 1 --rate 200
         system_test failover --faults transfer --rounds 30 --rate 200
         system_test histories --nodes 3 --workloads lists --kills 1
-        system_test histories --nodes 3 --spread --workloads lists,bank --kills 1 --transfers 2
         ;;
     mixed)
         system_test mixed-workload --nodes 4 --faults crash,wipe,lose-range --hold-seconds 2 --seed 1 --pace-ms 1000 \
@@ -79,10 +87,9 @@ case $1 in
     follower) suites --nodes 3 --through follower --protocol both sqllogic/suites ;;
     distributed) suites --nodes 3 --protocol both --options "-c phantom.distribute=always" sqllogic/suites ;;
     placed)
-        if full; then share=0/1; else share=0/40; fi
         # The excepted file takes too long on a placed cluster.
         suites --nodes 4 --spread --placed --start-args="--range-size=4MiB --election-timeout=2s" --protocol extended \
-            --except batch/analytics.slt --share $share sqllogic/suites
+            --except batch/analytics.slt --share "$(size 1/60 0/1)" sqllogic/suites
         ;;
     upgrade)
         OLDER=${OLDER:-$(scripts/previous-release.sh)}
