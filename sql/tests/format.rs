@@ -61,7 +61,7 @@ async fn only_what_the_previous_release_cannot_read_waits_for_the_format() {
     client.rows("CREATE TABLE t (r int4range, v text, EXCLUDE USING gist (r WITH &&))").await;
     client.rows("INSERT INTO t VALUES ('[1,2)', repeat('x', 100000)); SELECT pg_commit_mark('a')").await;
     client.rows("CREATE DATABASE letters TEMPLATE template0 LOCALE 'C.UTF-8'").await;
-    let mut letters = Client::new(&node, &sessions(), "letters");
+    let mut letters = Client::in_database(&node, &sessions(), "letters", "postgres", &[]);
     letters.rows("CREATE EXTENSION citext").await;
     for refused in
         ["CREATE TABLE p (k citext) PARTITION BY HASH (k)", "CREATE TABLE e (k citext, EXCLUDE (k WITH =))"]

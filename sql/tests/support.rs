@@ -82,14 +82,24 @@ impl Client {
         role: &str,
         settings: &[(String, String)],
     ) -> Client {
-        let login = run::login(node, "postgres", role).unwrap().checked("postgres", role).unwrap();
+        Client::in_database(node, sessions, "postgres", role, settings)
+    }
+
+    pub(crate) fn in_database(
+        node: &Arc<SqlNode>,
+        sessions: &Arc<Sessions>,
+        database: &str,
+        role: &str,
+        settings: &[(String, String)],
+    ) -> Client {
+        let login = run::login(node, database, role).unwrap().checked(database, role).unwrap();
         let mut session = Session::new(SessionStart {
             node: node.clone(),
             entry: sessions
                 .enter(Some(session_registry::Client { address: CLIENT, rank: Rank::Other }))
                 .unwrap(),
             database: login.database,
-            database_name: "postgres".into(),
+            database_name: database.into(),
             role: login.role,
             role_name: role.into(),
             superuser: login.superuser,
