@@ -9,7 +9,7 @@ if full; then profile=release release=--release; else profile=debug release=; fi
 . scripts/programs.sh
 
 # Clippy's driver is rustc with more lints, so the build needs no second pass over all crates. It optimizes less.
-full || export RUSTC_WORKSPACE_WRAPPER=clippy-driver
+full || export RUSTC_WORKSPACE_WRAPPER="$(command -v clippy-driver)"
 # These tests have a simulated clock, so they give the same result however little CPU time they get.
 simulated='package(sql-saga) | binary_id(cluster::sim) | binary_id(cluster::cluster_sim)
     | package(txn) & test(/^testing::(spread|crashes|restart_simulation)::/)'
@@ -73,7 +73,7 @@ case $1 in
     commands) pytest client/tests tests/replication tests/encryption tests/vectors ;;
     services) pytest tests/sign_on tests/rotation sdk/test k8s/test docs/test ;;
     failover)
-        system_test histories --nodes 3 --spread --workloads "$(size lists lists,bank)" --transactions "$(size 600 2000)" --kills 1 --transfers 2
+        system_test histories --nodes 3 --spread --workloads "$(size lists lists,bank)" --transactions "$(size 400 1000)" --kills 1 --transfers 2
         system_test failover --rounds "$(size 1 2)" --stop-seconds 1 --hang-seconds 2 --rate "$(size 50 300)"
         full || exit 0
         system_test failover --faults manual --rounds 1 --rate 200

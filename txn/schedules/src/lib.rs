@@ -21,11 +21,11 @@ mod inflight;
 
 use highwater::HighWater;
 use inflight::{CommitSlot, InFlight};
-use txn_keys::Key;
 use std::convert::Infallible;
 use std::sync::Arc;
 use storage::Ts;
 use sync::{AtomicU64, Mutex, SeqCst, yield_now};
+use txn_keys::Key;
 
 const COMMITS: usize = 2;
 const READS: usize = 2;
