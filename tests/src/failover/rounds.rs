@@ -60,14 +60,9 @@ impl Stage<'_> {
                 _ => self.cluster.nodes().collect(),
             };
             for at in victims {
-                if self.plan.fault == Fault::Upgrade {
-                    self.cluster.node(at).binary.clone_from(if round % 2 == 1 || round == self.plan.rounds {
-                        &self.plan.newer
-                    } else {
-                        &older
-                    });
-                }
-                let outage = self.outage(at);
+                let is_forward = round % 2 == 1 || round == self.plan.rounds;
+                let binary = if is_forward { &self.plan.newer } else { &older };
+                let outage = self.outage(at, (self.plan.fault == Fault::Upgrade).then(|| binary.clone()));
                 outages.push(outage.map_err(|error| format!("round {round}, node {}: {error}", at + 1))?);
             }
         }
@@ -92,13 +87,17 @@ impl Stage<'_> {
         Ok(())
     }
 
-    fn outage(&mut self, at: usize) -> Result<Outage, String> {
+    /// The node comes back with `binary`, if one is given.
+    fn outage(&mut self, at: usize, binary: Option<PathBuf>) -> Result<Outage, String> {
         let term = self.term()?;
         let (struck, exit) = self.strike(at)?;
         let resumed = self.wait_resumed(struck)?;
         std::thread::sleep(self.time_away().saturating_sub(struck.elapsed()));
         // The cluster must serve at the end of the fault too: a leader may go on for a while without its disk.
         self.wait_resumed(Instant::now())?;
+        if let Some(binary) = binary {
+            self.cluster.node(at).binary = binary;
+        }
         let back = Instant::now();
         self.bring_back(at)?;
         self.cluster.wait_healthy()?;
