@@ -114,6 +114,20 @@ async fn statements_of_the_documented_depth_are_answered() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_union_of_many_branches_keeps_their_order() {
+    let (server, _dir) = Server::insecure();
+    let client = server.client().await;
+    client.batch_execute("set phantom.executor = batch").await.unwrap();
+    let numbers: Vec<String> = (0..=128).map(|n| n.to_string()).collect();
+    let union = format!("select {} union all select null", numbers.join(" union all select "));
+    let values = format!("values (((select {})))", numbers.join("))), (((select "));
+    for query in [union, values] {
+        let found = one(&client, &format!("select string_agg(n::text, ',') from ({query}) q (n)")).await;
+        assert_eq!(found, numbers.join(","));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn nested_blocks_end_before_the_stack_does() {
     let (server, _dir) = Server::insecure();
     let client = server.client().await;

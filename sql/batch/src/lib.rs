@@ -15,6 +15,7 @@
 //!    `init_plan`: uncorrelated subqueries, evaluated before planning.
 //!    `evaluate`: select lists and predicates, a `slice` at a time. `width`: smaller batches for wide rows.
 //!    `store`: the rows of windows and CTEs, which spill. `sort`, `spill`: sorts and joins that lack memory.
+//!    `wide_union`: a union of very many branches becomes a tree.
 //!    `lookup`: hash joins whose keys choose the rows that a scan reads.
 //!    `barrier`: ordering barriers for DataFusion's optimizer. `wrap`: the operator that these share.
 //!    `distribute` moves large scans, and what can follow them, to all nodes.
@@ -73,6 +74,7 @@ mod subplan;
 mod unary;
 mod vector;
 mod virtual_table;
+mod wide_union;
 mod width;
 mod window;
 mod wrap;

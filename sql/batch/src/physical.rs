@@ -13,6 +13,7 @@ use super::scan::{max_rows, push_top_k};
 use super::sort::{with_external_sorts, without_large_heaps};
 use super::spill::with_spilling_joins;
 use super::unary::UnaryNode;
+use super::wide_union::without_wide_unions;
 use super::width::with_width_checks;
 use super::wrap::WrapExec;
 use datafusion::catalog::Session;
@@ -118,7 +119,8 @@ impl Planner {
         let planner = DefaultPhysicalPlanner::with_extension_planners(vec![Arc::new(Extensions {
             inner: self.inner.clone(),
         })]);
-        let mut plan = planner.create_physical_plan(logical, state).await?;
+        let logical = without_wide_unions(logical)?;
+        let mut plan = planner.create_physical_plan(&logical, state).await?;
         if self.inner.is_some() {
             plan = without_reordering(plan)?;
         }

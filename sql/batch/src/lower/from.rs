@@ -13,7 +13,7 @@ use crate::decode::scanned_type;
 use crate::leaf::{BATCH_ROWS, Leaf, LeafInput, PlanColumn, ROW_KEY_SLOT, ShownScan, TableSource};
 use crate::rounds::PartitionRounds;
 use datafusion::catalog::default_table_source::provider_as_source;
-use datafusion::logical_expr::{Expr as DfExpr, JoinType, LogicalPlanBuilder, SortExpr};
+use datafusion::logical_expr::{Expr as DfExpr, JoinType, LogicalPlan, LogicalPlanBuilder, SortExpr, Union};
 use rustc_hash::FxHashMap;
 use sql_bind::bind::system_column_name;
 use sql_catalog::catalog::Descriptor;
@@ -189,18 +189,17 @@ impl Lowerer {
         columns: &[PlanColumn],
         query: &Query,
     ) -> Result<Rel> {
-        let mut all: Option<LogicalPlanBuilder> = None;
+        let mut branches = vec![];
         for row in rows {
             let mut exprs = row.clone();
             let empty = self.one_row()?;
             let rel = self.subqueries(empty, &mut exprs)?;
-            let builder = self.project(rel, &exprs, columns)?;
-            all = Some(match all {
-                None => builder,
-                Some(before) => before.union(builder.build().map_err(from_df)?).map_err(from_df)?,
-            });
+            branches.push(Arc::new(self.project(rel, &exprs, columns)?.build().map_err(from_df)?));
         }
-        let plan = all.ok_or_else(|| SqlError::internal("VALUES without rows"))?.build().map_err(from_df)?;
+        let plan = match branches.len() {
+            1 => Arc::unwrap_or_clone(branches.remove(0)),
+            _ => LogicalPlan::Union(Union::try_new_with_loose_types(branches).map_err(from_df)?),
+        };
         let rel = self.named(range, plan, columns, query)?;
         if is_lazy(&rel.plan) { self.in_one_partition(rel) } else { Ok(rel) }
     }
@@ -423,7 +422,7 @@ impl Lowerer {
     fn named(
         &self,
         range: FromIndex,
-        plan: datafusion::logical_expr::LogicalPlan,
+        plan: LogicalPlan,
         columns: &[PlanColumn],
         query: &Query,
     ) -> Result<Rel> {
@@ -456,7 +455,7 @@ impl Lowerer {
         }
     }
 
-    pub(super) fn scan(&self, leaf: Leaf) -> Result<datafusion::logical_expr::LogicalPlan> {
+    pub(super) fn scan(&self, leaf: Leaf) -> Result<LogicalPlan> {
         let names: Vec<String> = leaf.columns.iter().map(|c| c.name.clone()).collect();
         let table = self.name("t");
         let source = provider_as_source(Arc::new(leaf));
