@@ -22,6 +22,8 @@ from servers import Phantom
 HERE = Path(__file__).parent
 GRAMMAR = HERE.parents[1] / "sql/syntax/tests/grammar/statements.sql"
 MEMORY_MIB, MAX_RESIDENT_MIB = 512, 768
+CAP_MIB = 1536
+"""A server that grows beyond this is killed, so that it cannot take the machine's memory."""
 MAX_TEXT = 32 << 20
 """Longer statements get fewer repetitions."""
 SCHEMA = """
@@ -88,24 +90,48 @@ def trials(options: argparse.Namespace) -> Iterator[Trial]:
                 yield trial
 
 
-def take_peak_mib(server: Phantom) -> int:
-    """Returns the greatest resident size since the last call."""
-    process = Path(f"/proc/{server.process.pid}")
-    peak = re.search(r"VmHWM:\s*(\d+)", (process / "status").read_text())
-    (process / "clear_refs").write_text("5")
+def peak_mib(server: Phantom) -> int:
+    """Returns the greatest resident size since `forget_peak`."""
+    peak = re.search(r"VmHWM:\s*(\d+)", Path(f"/proc/{server.process.pid}/status").read_text())
     return int(peak[1]) >> 10 if peak else 0
+
+
+def forget_peak(server: Phantom) -> None:
+    Path(f"/proc/{server.process.pid}/clear_refs").write_text("5")
+
+
+@contextlib.contextmanager
+def watchdog(server: Phantom, seconds: float) -> Iterator[list[str]]:
+    """Kills a server that outgrows the cap or does not answer in time, and adds the reason to the list."""
+    reasons: list[str] = []
+    answered, deadline = threading.Event(), time.monotonic() + seconds
+
+    def watch() -> None:
+        while not reasons and not answered.wait(0.05):
+            if peak_mib(server) > CAP_MIB:
+                reasons.append(f"the server grew beyond {CAP_MIB} MiB")
+            elif time.monotonic() > deadline:
+                reasons.append("it hung")
+        if reasons:
+            server.process.kill()
+
+    thread = threading.Thread(target=watch)
+    thread.start()
+    try:
+        yield reasons
+    finally:
+        answered.set()
+        thread.join()
 
 
 def outcome(server: Phantom, trial: Trial, options: argparse.Namespace) -> tuple[str, float]:
     """Runs a trial in a transaction that is rolled back. Returns its SQLSTATE, and the seconds that it took."""
-    hung = threading.Timer(options.hang_seconds, server.process.kill)
     with contextlib.closing(server.admin.connect(user="plain")) as connection, connection.cursor() as cursor:
         cursor.execute(f"SET phantom.executor = {trial.executor}; SET statement_timeout = {options.timeout_ms}; BEGIN")
         # The timeout starts again with each statement of a text, so a cancel ends a text that has many.
         late = threading.Timer(options.timeout_ms / 1000, connection.cancel)
         text, state = trial.sql(), "00000"
         began = time.monotonic()
-        hung.start()
         late.start()
         try:
             cursor.execute(text)
@@ -113,7 +139,6 @@ def outcome(server: Phantom, trial: Trial, options: argparse.Namespace) -> tuple
             state = error.pgcode or ("lost" if connection.closed else "00000")
             # PostgreSQL reports a bad XPath as an internal error too.
             state = "XPath" if "XPath" in str(error) else state
-        hung.cancel()
         late.cancel()
         late.join()
         return state, time.monotonic() - began
@@ -122,8 +147,8 @@ def outcome(server: Phantom, trial: Trial, options: argparse.Namespace) -> tuple
 def fault(server: Phantom, state: str, seconds: float, options: argparse.Namespace) -> str | None:
     if state == "lost":
         log = re.findall(r"overflowed its stack|panicked.*\n.*|memory allocation.*", server.log())[-1:]
-        return "it hung" if seconds >= options.hang_seconds else f"the connection or the server ended: {log}"
-    if (peak := take_peak_mib(server)) > MAX_RESIDENT_MIB:
+        return f"the connection or the server ended: {log}"
+    if (peak := peak_mib(server)) > MAX_RESIDENT_MIB:
         return f"the server took {peak} MiB"
     if state.startswith("XX"):
         return f"the internal error {state}"
@@ -157,11 +182,13 @@ def main() -> int:
     with Phantom(memory=f"{MEMORY_MIB}MiB") as server:
         server.admin.sql(SCHEMA)
         for trial in itertools.takewhile(lambda _: time.monotonic() < end, trials(options)):
-            state, seconds = outcome(server, trial, options)
+            forget_peak(server)
+            with watchdog(server, options.hang_seconds) as killed:
+                state, seconds = outcome(server, trial, options)
             states[state] += 1
             if options.verbose:
                 print(f"{state} {seconds:5.2f} s  {trial}", flush=True)
-            if found := fault(server, state, seconds, options):
+            if found := killed[0] if killed else fault(server, state, seconds, options):
                 print(f"FAIL  {found}: {trial}", flush=True)
                 faults += 1
                 server.restart()
