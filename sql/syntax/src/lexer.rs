@@ -58,6 +58,11 @@ fn read(text: &str, takes_names: bool, escapes: bool) -> Result<Vec<TokenWithSpa
     while lexer.step()? {
         sql_types::memory::check()?;
         super::cancel::step()?;
+        if lexer.out.len() == lexer.out.capacity() {
+            // While the vector moves, it is in memory twice.
+            let _memory = sql_types::memory::reserve(size_of_val(lexer.out.as_slice()))?;
+            lexer.out.reserve(1);
+        }
     }
     Ok(lexer.out)
 }

@@ -18,6 +18,9 @@ use std::sync::Arc;
 /// Maximum length of the query string in bytes.
 const MAX_TEXT: usize = 256 << 20;
 
+/// The parser takes about this many bytes for a copy of a token and its part of the tree.
+const TOKEN_BYTES: usize = 400;
+
 /// `sqlparser` counts some recursions that reach no hook of our dialect, such as that over `ARRAY<ARRAY<…`.
 const MAX_PARSER_DEPTH: usize = 4000;
 
@@ -31,23 +34,29 @@ pub fn parse(text: &str) -> Result<Vec<Statement>> {
     }
     let text: Arc<str> = text.into();
     let mut statements = Vec::new();
-    let mut current = Vec::new();
-    let mut blocks = ddl::unquoted::OpenBlocks::default();
-    for token in tokens(&text)? {
-        blocks.step(&current, &token);
-        if token.token == Token::SemiColon && !blocks.is_in_body() {
-            let end = offset_of(token.span).unwrap_or(text.len());
-            if !current.is_empty() {
-                statements.push(whole(&text, std::mem::take(&mut current), end)?);
-            }
-        } else {
-            current.push(token);
+    let mut rest = tokens(&text)?.into_iter();
+    while !rest.as_slice().is_empty() {
+        let length = first_length(rest.as_slice());
+        // A statement that cannot be parsed for lack of memory is refused before the passes that copy its tokens.
+        drop(sql_types::memory::reserve(length * TOKEN_BYTES)?);
+        let own: Vec<TokenWithSpan> = rest.by_ref().take(length).collect();
+        let end = rest.next().and_then(|semicolon| offset_of(semicolon.span)).unwrap_or(text.len());
+        if !own.is_empty() {
+            cancel::step()?;
+            statements.push(whole(&text, own, end)?);
         }
     }
-    if !current.is_empty() {
-        statements.push(whole(&text, current, text.len())?);
-    }
     Ok(statements)
+}
+
+/// The number of tokens in the first statement, without its semicolon.
+fn first_length(tokens: &[TokenWithSpan]) -> usize {
+    let mut blocks = ddl::unquoted::OpenBlocks::default();
+    let ends = |(at, token): (usize, &TokenWithSpan)| {
+        blocks.step(&tokens[..at], token);
+        token.token == Token::SemiColon && !blocks.is_in_body()
+    };
+    tokens.iter().enumerate().position(ends).unwrap_or(tokens.len())
 }
 
 /// Reads a lone expression: a default, a check, an index expression, stored as SQL text.
@@ -177,8 +186,6 @@ fn run_parser<T>(
     end: usize,
     read: impl FnOnce(&mut Parser<'_>) -> Result<T, ParserError>,
 ) -> Result<(T, usize)> {
-    /// The parser takes about this much for a copy of a token and its part of the tree.
-    const TOKEN_BYTES: usize = 400;
     let _memory = sql_types::memory::reserve(tokens.len() * TOKEN_BYTES)?;
     cancel::step()?;
     height::check(input)?;
