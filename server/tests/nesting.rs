@@ -128,6 +128,27 @@ async fn a_union_of_many_branches_keeps_their_order() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn lists_with_too_many_columns_are_refused() {
+    let (server, _dir) = Server::insecure();
+    let client = server.client().await;
+    let list = |entry: &str, entries: usize| vec![entry; entries].join(",");
+    let named = Vec::from_iter((0..1601).map(|n| format!("1 c{n}"))).join(",");
+    for statement in [
+        format!("select from (select {}) q", list("1", 16_001)),
+        format!("values ({})", list("1", 16_001)),
+        format!("select row({})", list("1", 16_001)),
+        format!("select 1 order by {}", list("1", 16_001)),
+        format!("with w as (select {}) select from (w a cross join w b) j", list("1", 8001)),
+        format!("select from rows from ({})", list("pi()", 1665)),
+        format!("create view v as select {named}"),
+        format!("create table t as select {named}"),
+    ] {
+        let error = client.batch_execute(&statement).await.unwrap_err();
+        assert_eq!(error.code().unwrap().code(), "54011", "{}", &statement[..30]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn nested_blocks_end_before_the_stack_does() {
     let (server, _dir) = Server::insecure();
     let client = server.client().await;

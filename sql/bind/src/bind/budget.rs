@@ -19,6 +19,29 @@ const NODES_PER_BYTE: usize = 2;
 /// What it costs to bind an expression, in the steps of `interrupt`.
 const EXPRESSION_COST: usize = 64;
 
+/// Columns have numbers of 16 bits, and a query can have those of two lists, such as its outputs and its sort keys.
+const MAX_LIST_ENTRIES: usize = 16_000;
+/// As in PostgreSQL.
+const MAX_FUNCTION_COLUMNS: usize = 1664;
+
+/// Fails with 54011 if the entries of a list are too many to become columns.
+pub(super) fn check_entries(lists: &str, entries: usize) -> Result<()> {
+    if entries > MAX_LIST_ENTRIES {
+        let message = format!("{lists} can have at most {MAX_LIST_ENTRIES} entries");
+        return Err(SqlError::new(SqlState::TOO_MANY_COLUMNS, message));
+    }
+    Ok(())
+}
+
+/// Fails with 54011 if a table function, or several side by side, have too many columns.
+pub(super) fn check_function_columns(columns: usize) -> Result<()> {
+    if columns > MAX_FUNCTION_COLUMNS {
+        let message = format!("functions in FROM can return at most {MAX_FUNCTION_COLUMNS} columns");
+        return Err(SqlError::new(SqlState::TOO_MANY_COLUMNS, message));
+    }
+    Ok(())
+}
+
 /// The binders of one statement share it. They run one at a time, but not all on the same thread.
 #[derive(Clone)]
 pub(super) struct Budget(Arc<Counts>);

@@ -1,6 +1,7 @@
 //! FROM: tables, subqueries, functions and joins.
 
 use super::Binder;
+use super::budget::check_entries;
 use super::coerce::place;
 use super::scope::{Clause, Item, ItemColumn};
 use super::select::output_columns;
@@ -410,6 +411,7 @@ impl Binder<'_> {
         let rest: Vec<ItemColumn> =
             sides.flat_map(|i| i.columns.iter().filter(|c| !is_merged(c)).cloned()).collect();
         merged.extend(rest);
+        check_entries("the column list of a join", merged.len())?;
         for item in &mut self.level().items[start..] {
             item.columns_visible = false;
         }
@@ -490,6 +492,7 @@ impl Binder<'_> {
             item.columns_visible = false;
             item.named = false;
         }
+        check_entries("the column list of a join", columns.len())?;
         if alias.columns.len() > columns.len() {
             let (name, have, named) = (&alias.name.value, columns.len(), alias.columns.len());
             let message = format!(

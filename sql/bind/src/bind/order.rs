@@ -1,6 +1,7 @@
 //! ORDER BY, DISTINCT, LIMIT and the like: clauses over a query's output.
 
 use super::Binder;
+use super::budget::check_entries;
 use super::coerce::place;
 use super::collation::output_type;
 use super::group::split::over_subquery;
@@ -56,6 +57,7 @@ impl Binder<'_> {
         let OrderByKind::Expressions(keys) = &order.kind else {
             return Err(SqlError::not_built("ORDER BY ALL"));
         };
+        check_entries("ORDER BY", keys.len())?;
         let mut bound = Vec::with_capacity(keys.len());
         for key in keys {
             let expr = match self.output(&key.expr, "ORDER BY", true)? {

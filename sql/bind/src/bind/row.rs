@@ -5,6 +5,7 @@ mod compare;
 pub(super) use compare::{check_row_lengths, constructor_fields, null_value_test, row_compare_op};
 
 use super::Binder;
+use super::budget::check_entries;
 use super::coerce::{place, vector_element};
 use super::collation::output_type;
 use super::row_key::record_of;
@@ -92,6 +93,7 @@ impl Binder<'_> {
             // A string stays of unknown type until the row becomes one of a row type.
             bound.push(self.expr(field)?);
         }
+        check_entries("ROW expressions", bound.len())?;
         let first = bound.first().and_then(|b| b.at);
         let at = at.or_else(|| first.map(|first| self.opening(first)));
         let ty = record_of(self.catalog, bound.iter().map(output_type));

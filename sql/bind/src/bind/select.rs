@@ -1,6 +1,7 @@
 //! Queries: WITH, select lists, VALUES and set operations.
 
 use super::Binder;
+use super::budget::check_entries;
 use super::coerce::place;
 use super::collation::output_type;
 use super::locking::reject_on_values;
@@ -170,7 +171,7 @@ impl Binder<'_> {
                 }
             }
         }
-        Ok(())
+        check_entries("target lists", self.level().query.targets.len())
     }
 
     /// `(row).*`.
@@ -330,6 +331,7 @@ impl Binder<'_> {
             rows.push(bound);
         }
         let width = rows.first().map_or(0, Vec::len);
+        check_entries("VALUES lists", width)?;
         let mut columns = Vec::with_capacity(width);
         for i in 0..width {
             let column: Vec<Expr> = rows.iter().map(|r| r[i].clone()).collect();

@@ -1,6 +1,7 @@
 //! Functions in FROM: one, or several side by side, with the columns that they give.
 
 use super::Binder;
+use super::budget::check_function_columns;
 use super::coerce::place;
 use super::collation::output_type;
 use super::from::numbered;
@@ -61,6 +62,7 @@ impl Binder<'_> {
         if ordinality {
             columns.push(("ordinality".into(), self.ty(Oid::INT8)));
         }
+        check_function_columns(columns.len())?;
         let kind = FromKind::Functions { calls: functions, ordinality };
         let entry = FromEntry { kind, alias: shown, columns: numbered(&columns) };
         self.named_range(entry, None, named)

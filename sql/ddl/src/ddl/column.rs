@@ -13,7 +13,7 @@ pub(super) mod virtuals;
 
 pub(super) use add::add;
 pub(super) use definition::{
-    Definition, handed_down, push, reject_system_name, require_same_generation, settle_generated,
+    Definition, check_count, handed_down, push, reject_system_name, require_same_generation, settle_generated,
 };
 pub(super) use identity::sequence_of;
 

@@ -181,6 +181,7 @@ pub(super) fn columns(
     if names.len() > targets.len() {
         return Err(SqlError::new(SqlState::SYNTAX_ERROR, too_many));
     }
+    super::column::check_count(targets.len())?;
     let mut columns: Vec<Column> = vec![];
     for (at, target) in targets.iter().enumerate() {
         let name = names.get(at).map_or_else(|| target.name.clone(), fold);

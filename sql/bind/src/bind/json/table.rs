@@ -2,6 +2,7 @@
 
 use super::{arguments, error, is_json, near};
 use crate::bind::Binder;
+use crate::bind::budget::check_function_columns;
 use crate::bind::from::numbered;
 use crate::bind::scope::Clause;
 use rustc_hash::FxHashSet;
@@ -17,8 +18,6 @@ use sqlparser::ast::{self, Spanned, TableAlias};
 
 /// Levels of NESTED PATH. An operation has two levels for each, and `serde_json` reads 128.
 const MAX_NESTED: usize = 50;
-/// As in a select list of PostgreSQL.
-const MAX_COLUMNS: usize = 1664;
 
 /// What the paths of one JSON_TABLE share.
 #[derive(Default)]
@@ -135,10 +134,7 @@ impl Binder<'_> {
 
     fn json_columns(&self, root: &TablePath, alias: Option<&TableAlias>) -> Result<Vec<(String, TypeRef)>> {
         let (columns, aliases) = (root.all_columns(), alias.map_or(&[][..], |alias| &alias.columns));
-        if columns.len() > MAX_COLUMNS {
-            let message = format!("functions in FROM can return at most {MAX_COLUMNS} columns");
-            return Err(SqlError::new(SqlState::TOO_MANY_COLUMNS, message));
-        }
+        check_function_columns(columns.len())?;
         if let Some(typed) = aliases.iter().find_map(|alias| alias.data_type.as_ref()) {
             return Err(near(&typed.to_string().to_ascii_lowercase(), None));
         }

@@ -7,15 +7,13 @@
 
 use super::{operands, string};
 use crate::bind::Binder;
+use crate::bind::budget::check_function_columns;
 use crate::bind::from::numbered;
 use crate::bind::scope::Clause;
 use sql_catalog::ir::{Expr, ExprKind, FromEntry, FromItem, FromKind, TableFunction};
 use sql_types::types::{Datum, TypeRef};
 use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, TableAlias};
-
-/// As in a select list of PostgreSQL.
-const MAX_COLUMNS: usize = 1664;
 
 fn syntax(message: impl Into<String>) -> SqlError {
     SqlError::new(SqlState::SYNTAX_ERROR, message)
@@ -48,10 +46,7 @@ impl Binder<'_> {
         let [namespaces, path, document, written @ ..] = parts else {
             return Err(syntax("XMLTABLE needs COLUMNS"));
         };
-        if written.len() > MAX_COLUMNS {
-            let message = format!("functions in FROM can return at most {MAX_COLUMNS} columns");
-            return Err(SqlError::new(SqlState::TOO_MANY_COLUMNS, message));
-        }
+        check_function_columns(written.len())?;
         if written.iter().filter(|column| items(column).len() == 1).count() > 1 {
             return Err(syntax("only one FOR ORDINALITY column is allowed"));
         }

@@ -218,12 +218,18 @@ impl Definition {
     }
 }
 
-/// Puts a column behind the others; the number that it gets.
-pub(in crate::ddl) fn push(table: &mut TableDescriptor, column: Column) -> Result<i16> {
-    if table.columns.len() >= MAX_COLUMNS {
+/// Fails with 54011 if a table or a view cannot have that many columns.
+pub(in crate::ddl) fn check_count(columns: usize) -> Result<()> {
+    if columns > MAX_COLUMNS {
         let message = format!("tables can have at most {MAX_COLUMNS} columns");
         return Err(SqlError::new(SqlState::TOO_MANY_COLUMNS, message));
     }
+    Ok(())
+}
+
+/// Puts a column behind the others; the number that it gets.
+pub(in crate::ddl) fn push(table: &mut TableDescriptor, column: Column) -> Result<i16> {
+    check_count(table.columns.len() + 1)?;
     let number = table.columns.len() as i16 + 1;
     table.columns.push(Column { number, ..column });
     Ok(number)
