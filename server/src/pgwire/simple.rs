@@ -88,9 +88,12 @@ impl Connection {
             let alike = (count > 1).then(|| self.session.open_alike(&statement)).flatten();
             // A position in a statement without its literals is none in the client's text.
             let has_positions = alike.is_none();
-            let portal = match alike {
-                Some(portal) => Ok(portal),
-                None => self.open(statement).await?,
+            // Statements such as SAVEPOINT never look for a cancel request themselves.
+            let cancelled = if at > 0 { self.session.handle().cancel.check() } else { Ok(()) };
+            let portal = match (cancelled, alike) {
+                (Err(error), _) => Err(error),
+                (Ok(()), Some(portal)) => Ok(portal),
+                (Ok(()), None) => self.open(statement).await?,
             };
             let run = match portal {
                 Ok(portal) => self.run_portal(portal, at + 1 == count).await?,

@@ -18,8 +18,8 @@ use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 use sql_catalog::ir::{ColumnRef, Expr};
 use sql_plan::expr::{Compiled, compile};
-use sql_runtime::resources::bytes_of;
 use sql_runtime::resources::error::to_df;
+use sql_runtime::resources::{bytes_of, cancellable};
 use sql_types::types::Datum;
 use sql_types::{Oid, Result};
 use std::hash::{Hash, Hasher};
@@ -193,6 +193,7 @@ impl ScalarUDFImpl for RowExpression {
     }
 
     fn return_type(&self, _: &[DataType]) -> DfResult<DataType> {
+        cancellable::check()?;
         Ok(arrow_type(self.source.expr.ty.oid))
     }
 

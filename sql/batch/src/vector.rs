@@ -36,6 +36,7 @@ use input::{Arg, Input};
 use rustc_hash::FxHashMap;
 use sql_catalog::catalog::CatalogSnapshot;
 use sql_functions::{self, ScalarFn};
+use sql_runtime::resources::cancellable;
 use sql_runtime::resources::error::to_df;
 use sql_types::registry::{ProcRow, Registry};
 use sql_types::types::Datum;
@@ -205,6 +206,8 @@ impl ScalarUDFImpl for VectorCall {
     }
 
     fn return_type(&self, _: &[DataType]) -> DfResult<DataType> {
+        // One rule of DataFusion merges a whole chain of projections, and asks this of each call after each merge.
+        cancellable::check()?;
         Ok(arrow_type(self.vector.row.ret))
     }
 

@@ -11,6 +11,8 @@ use std::borrow::Cow;
 const HIDDEN: &str = "***";
 /// Bytes of the longest text that is parsed once more for the log.
 const MAX_PARSED_LENGTH: usize = 64 << 10;
+/// A text of more bytes counts as secret, since searching it would delay the error of a cancelled statement.
+const MAX_SEARCHED_LENGTH: usize = 4 << 20;
 /// Words that are shown of a text that does not parse: `ALTER ROLE name`.
 const FIRST_WORDS: usize = 3;
 /// These announce a secret, also inside a name. `crypt` covers `encrypt`, `pgp_sym_decrypt` and `ENCRYPTED`.
@@ -82,7 +84,7 @@ fn defines_role(text: &str) -> bool {
 
 /// Whether a text, and what an error says about it, may hold a secret.
 pub fn may_hold_secret(text: &str) -> bool {
-    names_secret(text) || defines_role(text) || is_malformed_backup(text)
+    text.len() > MAX_SEARCHED_LENGTH || names_secret(text) || defines_role(text) || is_malformed_backup(text)
 }
 
 /// A query string, which may have any fault.

@@ -50,7 +50,11 @@ impl GroupPlan {
         {
             return Ok(None);
         }
-        let flags = |set: &Vec<u32>| (0..keys.len() as u32).map(|key| set.contains(&key)).collect();
+        let flags = |set: &Vec<u32>| {
+            let mut is_in_set = vec![false; keys.len()];
+            set.iter().for_each(|key| is_in_set[*key as usize] = true);
+            is_in_set
+        };
         let sets = sets.map(|sets| sets.iter().map(flags).collect());
         Ok(Some(GroupPlan { keys, sets, calls, having: query.having.as_ref().map(constant).transpose()? }))
     }
