@@ -45,8 +45,9 @@ pub(super) fn goes_on(tokens: usize) -> bool {
     tokens < MANY_TOKENS || steps(tokens / (16 * MANY_TOKENS) + 1).is_ok()
 }
 
+/// Counts that many tokens or expressions.
 #[inline]
-fn steps(count: usize) -> Result<()> {
+pub(super) fn steps(count: usize) -> Result<()> {
     OUTCOME.with_borrow_mut(|outcome| {
         let Some(outcome) = outcome else { return Ok(()) };
         if outcome.is_ok() {

@@ -115,7 +115,12 @@ impl Dialect for PhantomDialect {
     }
 
     fn parse_infix(&self, parser: &mut Parser, left: &Expr, precedence: u8) -> Option<Parsed> {
-        infix(parser, left, precedence)
+        let parsed = infix(parser, left, precedence)?;
+        // This hook only borrows the left operand, which may be everything before it, so each of our operators has copied it.
+        Some(
+            super::cancel::steps(parser.index())
+                .map_or(Err(ParserError::RecursionLimitExceeded), |()| parsed),
+        )
     }
 
     fn is_reserved_for_identifier(&self, keyword: Keyword) -> bool {

@@ -25,6 +25,8 @@ impl Lowerer {
         }
         let mut values = vec![];
         for calls in calls.chunk_by(|a, b| a.call.window == b.call.window) {
+            // DataFusion walks the whole plan for each column that a step passes on.
+            self.env.cancel.check_with_deadline()?;
             rel = self.window(rel, &query.windows[calls[0].call.window as usize], calls, &mut values)?;
         }
         DistinctCall::replace_all(query, &calls, &values)?;
