@@ -3,6 +3,7 @@
 
 mod a1e1434e;
 mod bindings;
+mod clusters;
 mod indexes;
 pub(crate) mod partitions;
 pub(crate) mod sagas;
