@@ -10,7 +10,7 @@ use crate::ClusterId;
 pub(crate) const MANIFESTS: &str = "manifests";
 pub(crate) const BACKUPS: &str = "backups";
 
-/// The second of its timestamp in UTC, and a random number: `20261223-101507-5f3a9c01`.
+/// The second at which it was taken, in UTC, and a random number: `20261223-101507-5f3a9c01`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct BackupId(pub String);
 
@@ -54,8 +54,12 @@ pub(crate) struct Part {
 pub(crate) struct Hex(pub(crate) Vec<u8>);
 
 impl BackupId {
-    pub(crate) fn new(ts: Ts) -> BackupId {
-        BackupId(format!("{}-{:08x}", date_time(ts).strftime("%Y%m%d-%H%M%S"), rand::random::<u32>()))
+    pub(crate) fn new(time: Ts) -> BackupId {
+        BackupId(format!("{}-{:08x}", second(time), rand::random::<u32>()))
+    }
+
+    pub(crate) fn has_time(&self, time: Ts) -> bool {
+        self.0.starts_with(&second(time))
     }
 
     /// Whether a name could be one that `new` has made: other files are not ours.
@@ -134,7 +138,11 @@ fn date_time(ts: Ts) -> jiff::Timestamp {
     jiff::Timestamp::from_millisecond(ts.millis() as i64).unwrap_or(jiff::Timestamp::MAX)
 }
 
-/// A timestamp as people read it, and may give it back.
+fn second(time: Ts) -> String {
+    date_time(time).strftime("%Y%m%d-%H%M%S").to_string()
+}
+
+/// A time as people read it, and may give it back.
 pub fn time(ts: Ts) -> String {
     date_time(ts).strftime("%Y-%m-%d %H:%M:%S%.3f+00").to_string()
 }

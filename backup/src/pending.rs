@@ -17,8 +17,8 @@ use crate::error::wrong;
 use crate::manifest::{Hex, number};
 use crate::state::{self, Row};
 use crate::{
-    BackupId, DroppedSpans, Repository, RepositoryConfig, Restore, RestoreSnapshot, RestoreTarget, Result,
-    Work, time,
+    BackupId, Contents, DroppedSpans, Repository, RepositoryConfig, Restore, RestoreSnapshot, RestoreTarget,
+    Result, Work, time,
 };
 
 /// See the module documentation.
@@ -138,11 +138,13 @@ impl PendingRestore {
         mut read: impl FnMut(&mut PendingRestore, &RestoreSnapshot) -> Result<T>,
     ) -> Result<T> {
         let target = RestoreTarget { at: Some(self.ts), backup: self.backup.clone(), database: None };
-        let mut restore = Restore::new(work, repository, target)?;
+        let contents = Contents::read(work, &repository)?;
+        let wanted = time(contents.time_of(self.ts));
+        let mut restore = Restore::to_timestamp(repository, contents, target)?;
         loop {
             let snapshot = restore.open(work, &dropped_spans, scratch)?;
             if snapshot.ts() != self.ts {
-                return wrong(format!("no backup and archive lead to {} any more", time(self.ts)));
+                return wrong(format!("no backup and archive lead to {wanted} any more"));
             }
             match read(&mut self, &snapshot) {
                 Err(error) => restore.fall_back(error)?,

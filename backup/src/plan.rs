@@ -1,7 +1,9 @@
 //! Plans a point-in-time restore by choosing its files: a chain of backups, and the segments that follow the last of them.
 //!
 //! A history is an epoch with its ancestors (`archive`). A backup belongs to it if it was taken in one of these epochs and the
-//! next one remembered it, or a later backup. Nothing here reads a file.
+//! next one remembered it, or a later backup. Nothing here reads a file. `times` finds the timestamp that a time means.
+
+mod times;
 
 use storage::Ts;
 
@@ -26,6 +28,8 @@ pub struct RestoreTarget {
 #[derive(Debug)]
 pub struct Plan {
     pub ts: Ts,
+    /// The wall-clock time of `ts`.
+    pub time: Ts,
     /// The full one first; never empty.
     pub backups: Vec<Manifest>,
     pub(crate) changes: Vec<Changes>,
@@ -156,7 +160,12 @@ impl Contents {
             let leads =
                 |backup: &&Manifest| backup.ts <= ts && history.has(backup) && history.reach(backup) >= ts;
             self.backups.iter().rev().filter(leads).find_map(|backup| {
-                Some(Plan { ts, backups: self.chain(backup).ok()?, changes: history.changes(backup.ts, ts) })
+                Some(Plan {
+                    ts,
+                    time: self.time_of(ts),
+                    backups: self.chain(backup).ok()?,
+                    changes: history.changes(backup.ts, ts),
+                })
             })
         })
     }
@@ -173,7 +182,9 @@ impl Contents {
         ) {
             (Some(plan), _) => Ok(plan),
             (None, Some(backup)) => alone(backup),
-            (None, None) => Err(self.nothing(&format!("no backup and archive lead to {}", time(ts)))),
+            (None, None) => {
+                Err(self.nothing(&format!("no backup and archive lead to {}", time(self.time_of(ts)))))
+            }
         }
     }
 
@@ -193,7 +204,7 @@ impl Contents {
             Some(history) => (history.reach(backup).min(until), history.changes(backup.ts, until)),
             None => (backup.ts, vec![]),
         };
-        Ok(Plan { ts, backups: self.chain(backup)?, changes })
+        Ok(Plan { ts, time: self.time_of(ts), backups: self.chain(backup)?, changes })
     }
 
     /// The files with all commits from a backup up to `ts`, in the history of an epoch. `None`: it has a gap there.
@@ -259,10 +270,15 @@ impl Contents {
         if routes.iter().any(|(other, _)| history.rivals(other, ts)) {
             return wrong(format!(
                 "two clusters have written here about {}: name a backup that the one you want has taken since they parted",
-                time(ts)
+                time(self.time_of(ts))
             ));
         }
-        Ok(Some(Plan { ts, backups: self.chain(backup)?, changes: history.changes(backup.ts, ts) }))
+        Ok(Some(Plan {
+            ts,
+            time: self.time_of(ts),
+            backups: self.chain(backup)?,
+            changes: history.changes(backup.ts, ts),
+        }))
     }
 
     fn complete_epochs(&self) -> impl Iterator<Item = &Written> + Clone {
@@ -300,7 +316,7 @@ impl Contents {
 
     /// The error lists what can be restored instead.
     fn nothing(&self, what: &str) -> Error {
-        let spans = self.restorable();
+        let spans = self.restorable_times();
         let described = spans.iter().rev().take(MAX_REPORTED).map(|(from, to)| match from == to {
             true => format!("; there is {}", time(*from)),
             false => format!("; there is {} to {}", time(*from), time(*to)),

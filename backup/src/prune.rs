@@ -9,6 +9,7 @@ use std::time::Duration;
 use storage::Ts;
 
 use crate::archive::SegmentFile;
+use crate::archive::bounds::record_pruning;
 use crate::error::wrong;
 use crate::manifest::BACKUPS;
 use crate::store::Listed;
@@ -29,7 +30,18 @@ pub struct Pruned {
     pub faults: Vec<Error>,
 }
 
+/// Keeps what a restore to the last `keep` needs. `now` is the time of a wall clock that may be wrong (`Contents::horizon`).
 pub fn prune(work: &Work, repository: &Repository, now: Ts, keep: Duration) -> Result<Pruned> {
+    prune_before(work, repository, now, |contents| contents.horizon(now, keep))
+}
+
+/// The horizon is a timestamp. `now` is a time, and serves only to recognize leftovers.
+pub(crate) fn prune_before(
+    work: &Work,
+    repository: &Repository,
+    now: Ts,
+    horizon: impl FnOnce(&Contents) -> Ts,
+) -> Result<Pruned> {
     // Before the manifests: a backup that ends in between is among them.
     let parts = repository.store.list(work, BACKUPS)?;
     let mut contents = Contents::read(work, repository)?;
@@ -40,11 +52,12 @@ pub fn prune(work: &Work, repository: &Repository, now: Ts, keep: Duration) -> R
     if contents.is_ambiguous() {
         return wrong("nothing is pruned: two clusters have written here, and the file OWNER is lost");
     }
-    let horizon = before(now, keep);
+    let horizon = horizon(&contents);
     while let Err(error) = check_replacements(work, repository, &contents, horizon) {
         contents.mark_damaged(repository, error)?;
     }
     let (retained, archive_from) = needed(&contents, horizon);
+    record_pruning(work, repository, &contents, archive_from)?;
     let gone: Vec<&Manifest> =
         contents.backups.iter().rev().filter(|backup| !retained.contains(&backup.id)).collect();
     gone.iter().try_for_each(|backup| repository.store.remove(work, &[&backup.id.manifest_file()]))?;
@@ -71,7 +84,10 @@ fn check_replacements(work: &Work, repository: &Repository, contents: &Contents,
     for backup in staying.into_iter().filter(|backup| backup.ts < horizon && contents.chain(backup).is_ok()) {
         check_files(work, repository, backup)?;
         let replaces_segments = backup.database.is_none() && first_expired.is_some_and(|to| to <= backup.ts);
-        if replaces_segments || gone.iter().any(|gone| gone.database == backup.database) {
+        let replaces = |gone: &&Manifest| {
+            gone.database == backup.database || gone.is_partial() && backup.database.is_none()
+        };
+        if replaces_segments || gone.iter().any(replaces) {
             (0..backup.parts.len())
                 .try_for_each(|part| read_part(work, repository, backup, part).map(drop))?;
         }
@@ -107,7 +123,10 @@ fn needed(contents: &Contents, horizon: Ts) -> (BTreeSet<BackupId>, Ts) {
     let last_whole: BTreeMap<_, _> = whole.map(|backup| (&backup.database, backup)).collect();
     // Damaged ones too: the operator may have a copy of the file.
     let unreplaced = contents.backups.iter().filter(|backup| {
-        last_whole.get(&backup.database).is_none_or(|last| backup.ts > last.ts || backup.id == last.id)
+        let stays = |last: &&Manifest| backup.ts > last.ts || backup.id == last.id;
+        // A backup of the cluster replaces a partial one too.
+        let of_cluster = last_whole.get(&None).filter(|_| backup.is_partial());
+        last_whole.get(&backup.database).is_none_or(stays) && of_cluster.is_none_or(stays)
     });
     // After a directory was set back, these may begin with an older one.
     let plans =
@@ -158,6 +177,16 @@ mod tests {
         assert_eq!(stays(&all, 31), "12 22 32 42 52 | 22");
         assert_eq!(stays(&all, 45), "32 42 52 | 42");
         assert_eq!(stays(&all, 99), "32 42 52 | 52");
+    }
+
+    #[test]
+    fn a_partial_backup_replaces_no_whole_one_and_a_whole_one_replaces_it() {
+        let mut all = contents(&[[12, 0, 10], [22, 0, 10], [32, 0, 10], [42, 0, 10]], &[]);
+        for partial in &mut all.backups[1..3] {
+            partial.database = Some(crate::archive::partial::SCOPE.to_owned());
+        }
+        assert_eq!(stays(&all, 35), "12 32 42 | 12");
+        assert_eq!(stays(&all, 45), "42 | 42");
     }
 
     #[test]

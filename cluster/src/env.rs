@@ -8,7 +8,7 @@ use crate::os::since_boot;
 pub trait Env: Send + Sync + 'static {
     /// Time since an arbitrary point that never moves: for durations.
     fn mono(&self) -> Duration;
-    /// Milliseconds since the Unix epoch. May jump either way; it labels timestamps and decides nothing.
+    /// Milliseconds since the Unix epoch. It may jump either way, so it is only one vote for the [cluster's time](crate::clock).
     fn wall_millis(&self) -> u64;
 }
 

@@ -22,13 +22,15 @@
 //! Range 1 is the meta group: members, id allocators (`node::ids`) and the limit of the timestamp oracle (`tso`). Range 2 is
 //! the first range of tables. What belongs to a range itself is replicated under `keys`; its `descriptor` holds its `spans` and
 //! replicas. `ranges` finds the range of a key; ranges of tables split (`driver::split`, at a key that `split` chooses). `env`
-//! is the clock, `limits` every bound. `metrics` and `latency` count what has happened.
+//! has the machine's clocks, `clock` the time on which the nodes agree, and `timeline` the times of timestamps. `limits` has every
+//! bound. `metrics` and `latency` count what has happened.
 //! A range also has what large transactions `spill` of its keys. `removal` deletes the keys of a replica that leaves.
 //! `version` identifies the build, and `format` what it can read.
 //! `os` has the calls that differ between operating systems.
 //!
-//! Locks, in order: the liveness, the log (loop thread only), mailbox and queues of `net`. None is held across a wait.
+//! Locks, in order: the liveness, the clock, the log (loop thread only), mailbox and queues of `net`. None is held across a wait.
 
+pub mod clock;
 pub mod descriptor;
 pub mod driver;
 pub mod env;
@@ -55,6 +57,7 @@ pub mod rpc;
 pub mod snapshot;
 pub mod spill;
 pub mod split;
+pub mod timeline;
 pub mod transport;
 pub mod tso;
 pub mod version;
@@ -67,6 +70,7 @@ mod spans;
 
 use storage::engine::RangeId;
 
+pub use clock::ClusterClock;
 pub use descriptor::{Descriptor, SplitAt};
 pub use env::{Env, SystemEnv};
 pub use error::{Error, ProposeError, Result};
@@ -81,6 +85,7 @@ pub use ranges::{Ranges, Route, Spread};
 pub use remote::Access;
 pub use reserve::ReserveOptions;
 pub use spans::SpanSet;
+pub use timeline::Timeline;
 pub use tso::Tso;
 
 /// A node of the cluster; never zero, and never given twice.

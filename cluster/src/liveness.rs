@@ -13,8 +13,11 @@
 //! This machine runs beside the loop, so that a loop that applies a large batch keeps its lease. It stops sending heartbeats
 //! when the loop waits for its disk for too long: the others then elect another leader.
 //!
+//! The same messages compare the nodes' wall `clocks`.
+//!
 //! One lock, held briefly; a [`VoteGuard`] holds it while raft casts a vote.
 
+mod clocks;
 mod leadership;
 mod timeouts;
 
@@ -32,7 +35,8 @@ use crate::limits::{
     CAUGHT_UP_FOR, FULL_FOR, HEARTBEAT_INTERVAL, IN_SYNC_HEARTBEATS, ITERATION_STALL, SYNC_STALL,
 };
 use crate::transport::{HeartbeatMessage, Transport, Trouble};
-use crate::{Env, Lease, Leaseholder, NodeId, Term};
+use crate::{ClusterClock, Env, Lease, Leaseholder, NodeId, Term};
+use clocks::ClockReading;
 use leadership::Leadership;
 pub(crate) use leadership::Quorum;
 pub use timeouts::Timeouts;
@@ -51,6 +55,7 @@ pub struct Liveness {
     /// [`SYNC_STALL`], scaled.
     sync_stall: Duration,
     env: Arc<dyn Env>,
+    clock: Arc<ClusterClock>,
     transport: Option<Arc<dyn Transport>>,
     state: Mutex<LivenessState>,
     leaseholder: watch::Sender<Leaseholder>,
@@ -75,6 +80,7 @@ struct LivenessState {
     /// This node holds no range yet.
     is_blank: bool,
     heard: BTreeMap<NodeId, Heard>,
+    clocks: BTreeMap<NodeId, ClockReading>,
     /// The last trouble report of each other node, and its expiry.
     troubles: BTreeMap<NodeId, (Trouble, Duration)>,
     /// This node's disk counts as full until then.
@@ -117,8 +123,6 @@ pub struct Heard {
     /// By this node's monotonic clock.
     pub at: Duration,
     pub is_blank: bool,
-    /// How far its wall clock is ahead of this node's.
-    pub clock_offset_millis: i64,
 }
 
 /// Permission to vote in the meta group: no lease is acknowledged while it is held.
@@ -135,6 +139,7 @@ impl Liveness {
     pub(crate) fn new(
         node: NodeId,
         env: Arc<dyn Env>,
+        clock: Arc<ClusterClock>,
         transport: Option<Arc<dyn Transport>>,
         timeouts: Timeouts,
         injected: Option<InjectedBug>,
@@ -151,6 +156,7 @@ impl Liveness {
             timeouts,
             sync_stall: timeouts.scale(SYNC_STALL),
             env,
+            clock,
             transport,
             state: Mutex::new(state),
             leaseholder: watch::Sender::default(),
@@ -194,6 +200,13 @@ impl Liveness {
         state.troubles.get(&node).filter(|(_, until)| now < *until).map(|(trouble, _)| *trouble)
     }
 
+    /// Whether this node's loop has waited for its disk for `time`, or has been in one iteration for [`ITERATION_STALL`].
+    pub(crate) fn is_stalled_for(&self, time: Duration) -> bool {
+        let now = self.env.mono();
+        self.disk_stalls_at.load(SeqCst) <= nanos((now + self.sync_stall).saturating_sub(time))
+            || self.iteration_stalls_at.load(SeqCst) <= nanos(now)
+    }
+
     /// Whether its leader has said that this node is not about to get a vote.
     pub fn is_spare(&self) -> bool {
         self.state.lock().is_spare
@@ -220,13 +233,17 @@ impl Liveness {
 
     pub fn receive(&self, from: NodeId, heartbeat: HeartbeatMessage) {
         let (mut state, now) = (self.state.lock(), self.env.mono());
-        let heard = |is_blank, wall_millis: u64| {
-            let clock_offset_millis = wall_millis.wrapping_sub(self.env.wall_millis()).cast_signed();
-            Heard { at: now, is_blank, clock_offset_millis }
-        };
         match heartbeat {
-            HeartbeatMessage::Heartbeat { term, sent, serves, is_spare, is_in_sync, wall_millis } => {
-                state.heard.insert(from, heard(false, wall_millis));
+            HeartbeatMessage::Heartbeat {
+                term,
+                sent,
+                serves,
+                is_spare,
+                is_in_sync,
+                wall_millis,
+                clock_offset_millis,
+            } => {
+                state.heard.insert(from, Heard { at: now, is_blank: false });
                 let lease_ack = LeaseAck {
                     to: Some(from),
                     // The leader may still count a longer acknowledgement of the process before.
@@ -236,6 +253,11 @@ impl Liveness {
                     successor: None,
                 };
                 self.support(&mut state, lease_ack, sent, now);
+                if let Some(offset) =
+                    clock_offset_millis.filter(|_| state.lease_ack.term == term && state.leadership.is_none())
+                {
+                    self.follow_clock(wall_millis, offset);
+                }
                 if serves.is_some() && state.lease_ack.term == term {
                     state.is_spare = is_spare;
                     if is_in_sync && self.started_at + self.timeouts.scale(IN_SYNC_DELAY) <= now {
@@ -250,7 +272,8 @@ impl Liveness {
                 state.troubles.insert(from, (trouble, now + TROUBLE_FOR));
             }
             HeartbeatMessage::LeaseAck { term, sent, duration, is_blank, wall_millis } => {
-                state.heard.insert(from, heard(is_blank, wall_millis));
+                state.heard.insert(from, Heard { at: now, is_blank });
+                self.note_clock(&mut state, from, sent, wall_millis);
                 if let Some(leadership) = &mut state.leadership {
                     leadership.supported(from, term, sent.saturating_add(reliable_part(duration)));
                 }

@@ -50,7 +50,8 @@ impl Frame {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HeartbeatMessage {
     /// Requests a lease acknowledgement; `sent` is the leader's monotonic clock. A spare node has no vote, and is not about to
-    /// get one. `is_in_sync`: the receiver holds all but the most recent commits.
+    /// get one. `is_in_sync`: the receiver holds all but the most recent commits. `wall_millis` is the cluster's time, and
+    /// `clock_offset_millis` tells how far the receiver's wall clock was ahead of it when the leader last read that.
     Heartbeat {
         term: u64,
         sent: Duration,
@@ -58,6 +59,7 @@ pub enum HeartbeatMessage {
         is_spare: bool,
         is_in_sync: bool,
         wall_millis: u64,
+        clock_offset_millis: Option<i64>,
     },
     /// The lease acknowledgement that a heartbeat requested: the node does not vote for `duration`. A blank node holds no range yet.
     LeaseAck { term: u64, sent: Duration, duration: Duration, is_blank: bool, wall_millis: u64 },

@@ -1,7 +1,7 @@
 //! The timestamp oracle of this node: one atomic below a replicated limit.
 //!
 //! A timestamp is issued only below a limit that the meta group has stored; a restart begins at the stored limit, so that no
-//! value is ever given twice or out of order, whatever the clocks say. The wall clock only moves the physical part along while
+//! value is ever given twice or out of order, whatever the clocks say. The cluster's `clock` only moves the physical part along while
 //! the limit leaves room. When little room is left the oracle asks the loop once for a higher limit; at the limit callers wait.
 //!
 //! An idle node stores no limits: after a pause the first values follow the last one given (the physical part lags) until the
@@ -15,7 +15,7 @@ use parking_lot::{Condvar, Mutex};
 use storage::Ts;
 
 use crate::limits::{TSO_AHEAD, TSO_ROOM, TSO_TIMEOUT};
-use crate::{Env, Error, Result};
+use crate::{ClusterClock, Env, Error, Result};
 
 /// Polling interval of a waiting caller.
 const RECHECK: Duration = Duration::from_millis(20);
@@ -23,6 +23,7 @@ const RECHECK: Duration = Duration::from_millis(20);
 /// Gives out strictly increasing timestamps.
 pub struct Tso {
     env: Arc<dyn Env>,
+    clock: Arc<ClusterClock>,
     /// Newest value issued.
     last: AtomicU64,
     /// Values stay below it; zero while this node may give out none.
@@ -38,6 +39,7 @@ impl Tso {
     /// An oracle that is closed; `request_limit` is called when it needs a higher limit and must not block.
     pub fn new(env: Arc<dyn Env>, request_limit: Box<dyn Fn() + Send + Sync>) -> Tso {
         Tso {
+            clock: Arc::new(ClusterClock::new(env.clone())),
             env,
             last: AtomicU64::new(0),
             limit: AtomicU64::new(0),
@@ -53,9 +55,13 @@ impl Tso {
         Ts(self.last.load(SeqCst))
     }
 
-    /// The time that timestamps follow.
+    /// The value that timestamps follow.
     pub fn clock(&self) -> Ts {
-        Ts::from_millis(self.env.wall_millis())
+        self.clock.timestamp()
+    }
+
+    pub fn cluster_clock(&self) -> &Arc<ClusterClock> {
+        &self.clock
     }
 
     /// A timestamp above every one issued before. Waits (on the calling thread) only when the limit is reached, which takes a
@@ -88,7 +94,7 @@ impl Tso {
     }
 
     fn try_reserving(&self, reserved: u64) -> Result<Option<Ts>> {
-        let wall = Ts::from_millis(self.env.wall_millis()).0;
+        let wall = self.clock().0;
         loop {
             let last = self.last.load(SeqCst);
             let limit = self.limit.load(SeqCst);
@@ -122,7 +128,7 @@ impl Tso {
     }
 
     fn limit_above(&self, given: u64) -> Ts {
-        let clock = Ts::from_millis(self.env.wall_millis()).0.saturating_add(span(TSO_AHEAD));
+        let clock = self.clock().0.saturating_add(span(TSO_AHEAD));
         Ts(clock.max(given.saturating_add(span(TSO_ROOM))))
     }
 
@@ -148,11 +154,13 @@ impl Tso {
     /// Gives out nothing any more: the meta group is led elsewhere, or the node stops.
     pub(crate) fn close(&self) {
         self.limit.store(0, SeqCst);
+        self.clock.close();
         drop(self.waiting.lock());
         self.raised.notify_all();
     }
 
-    fn request_once(&self) {
+    /// Requests a higher limit, unless one is in flight.
+    pub(crate) fn request_once(&self) {
         if !self.requested.swap(true, SeqCst) {
             (self.request_limit)();
         }

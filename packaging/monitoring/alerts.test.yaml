@@ -24,6 +24,20 @@ tests:
     promql_expr_test:
       - {expr: *firing, eval_time: 5m, exp_samples: [{labels: '{alertname="PhantomDBNoLeader",job="bank"}', value: 1}]}
 
+  - name: a clock is behind its cluster's, and a lone node's is ahead
+    interval: 1m
+    input_series:
+      - {series: 'phantomdb_clock_offset_seconds{job="shop",instance="a"}', values: -5x9}
+      - {series: 'phantomdb_clock_offset_seconds{job="shop",instance="b"}', values: 0x9}
+      - {series: 'phantomdb_clock_seconds{job="shop",instance="b"}', values: 0+60x9}
+      - {series: 'phantomdb_clock_seconds{job="bank",instance="c"}', values: 600+60x9}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="PhantomDBClockWrong",job="bank"}', value: 1}
+          - {labels: '{alertname="PhantomDBClockWrong",job="shop"}', value: 1}
+
   - name: a disk runs low
     interval: 1m
     input_series:

@@ -74,6 +74,14 @@ groups:
         annotations:
           summary: "The lease of {{ or $labels.phantomdb_cluster $labels.job }} has changed more than 5 times in 15 minutes."
           action: "Look for a disk that hangs, a machine that swaps, or lost packets between the nodes."
+      - alert: PhantomDBClockWrong
+        expr: "abs(phantomdb_clock_offset_seconds) > 1 or abs(phantomdb_clock_seconds - timestamp(phantomdb_clock_seconds)) > 30"
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The clock of {{ $labels.instance }} is {{ $value | humanizeDuration }} off its cluster's, or that of Prometheus."
+          action: "Synchronize the clocks, for example with NTP. A lone node follows its wrong clock, and so does a majority."
       - alert: PhantomDBReplicationLags
         expr: "min by (job, phantomdb_cluster, node) (phantomdb_replication_caught_up) == 0"
         for: 5m

@@ -38,6 +38,7 @@ pub(crate) fn page(shared: &Shared) -> String {
     log_and_engine(&mut page, node);
     vector_indexes::write(&mut page, shared.role.node.vectors.store().metrics());
     process(&mut page, &shared.role);
+    clock(&mut page, node);
     lease(&mut page, shared);
     network(&mut page, shared);
     spread::write(&mut page, &shared.role);
@@ -90,6 +91,17 @@ fn process(page: &mut Page, role: &Role) {
     let help = "Bytes of memory that the process holds, its program's included";
     page.known_gauge("phantomdb_memory_resident_bytes", help, resident);
     page.gauge("phantomdb_memory_budget_bytes", "The option `--memory`", role.node.budget.all as f64);
+}
+
+fn clock(page: &mut Page, node: &cluster::Node) {
+    let help = "Unix time by this machine's wall clock";
+    page.gauge("phantomdb_clock_seconds", help, node.env().wall_millis() as f64 / 1000.0);
+    let help = "How far that clock is ahead of the cluster's time; 0 while it is within a second of it";
+    page.gauge(
+        "phantomdb_clock_offset_seconds",
+        help,
+        node.cluster_clock().own_offset_millis() as f64 / 1000.0,
+    );
 }
 
 fn latencies(page: &mut Page, name: &str, help: &str, times: Latencies) {
@@ -205,7 +217,8 @@ fn log_and_engine(page: &mut Page, node: &cluster::Node) {
 fn garbage(page: &mut Page, leading: &Services) {
     let (now, total) = (leading.sql.db.gauges(), leading.sql.db.metrics());
     let help = "Garbage collection removes row versions that were replaced before this Unix time";
-    page.gauge("phantomdb_gc_safe_point_seconds", help, now.gc_safe_point.millis() as f64 / 1000.0);
+    let safe_point = leading.sql.db.timeline().time_of(now.gc_safe_point);
+    page.gauge("phantomdb_gc_safe_point_seconds", help, safe_point.millis() as f64 / 1000.0);
     page.counter(
         "phantomdb_gc_versions_removed",
         "Row versions removed by garbage collection",

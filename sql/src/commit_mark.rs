@@ -22,7 +22,7 @@ pub use slots::{assign_slots, samples_without_marks};
 use sql_catalog::txn_error;
 use sql_runtime::access::ExecContext;
 use sql_state::shared::commit_mark::{CommitMark, FENCES, GLOBAL_MARKS, SID};
-use sql_types::types::{Datum, now};
+use sql_types::types::Datum;
 use sql_types::{Oid, Result, SqlError, SqlState};
 use storage::key::{ColumnOrder, KeyWriter, table_prefix};
 use txn::{Access, Key, TxnOptions, Uncancellable};
@@ -54,13 +54,13 @@ async fn mark_row(mark: &MarkKey, cx: &mut ExecContext<'_>) -> Result<()> {
     if mark.is_local
         && let Some(slot) = slots::choose(&cx.node.db, txn)
     {
-        return local::mark(txn, &slot, mark).await;
+        return local::mark(&cx.node.db, txn, &slot, mark).await;
     }
     let key = mark.in_index(GLOBAL_MARKS);
     if txn.lock_if_absent(&key, cx.info.lock_timeout()).await.map_err(txn_error)?.is_some() {
         return Err(key_used());
     }
-    txn.insert(key, CommitMark { is_committed: true, written: now() }.encode().into(), Oid::NONE.0);
+    txn.insert(key, CommitMark::new(true, &cx.node.db).encode().into(), Oid::NONE.0);
     Ok(())
 }
 
@@ -102,7 +102,7 @@ async fn resolve_row(key: Key, cx: &mut ExecContext<'_>) -> Result<bool> {
     if let Some(row) = txn.lock_if_absent(&key, timeout).await.map_err(txn_error)? {
         return Ok(CommitMark::decode(&row)?.is_committed);
     }
-    txn.insert(key, CommitMark { is_committed: false, written: now() }.encode().into(), Oid::NONE.0);
+    txn.insert(key, CommitMark::new(false, &cx.node.db).encode().into(), Oid::NONE.0);
     match Uncancellable::new(txn.commit()).await {
         Ok(_) => Ok(false),
         // Locks are hints: the marked transaction has lost its lock and still committed first. The next call sees that.

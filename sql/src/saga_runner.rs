@@ -91,12 +91,19 @@ fn until(then: Timestamp) -> Duration {
 impl Runner {
     async fn run(self: Arc<Runner>) {
         let (mut freed, mut counted) = (HashSet::new(), None);
+        let mut timeline = self.node.db.timeline();
+        let mut has_clock_stepped = timeline.has_steps();
         while !self.sagas.is_closing() {
+            let before = std::mem::replace(&mut timeline, self.node.db.timeline());
+            if before.lead_millis() < timeline.lead_millis() {
+                has_clock_stepped = true;
+                freed.clear();
+            }
             let mut rest = POLL_INTERVAL;
             let all = self.node.catalog.all().into_iter().map(|catalog| catalog.database);
             let databases: Vec<Oid> = all.filter(|database| self.has_sagas(*database)).collect();
             for database in &databases {
-                match self.look(*database, &mut freed).await {
+                match self.look(*database, &mut freed, has_clock_stepped).await {
                     Ok(due) => rest = due.map_or(rest, |due| rest.min(until(due))),
                     Err(error) if self.sagas.is_closing() => tracing::debug!(%error, "sagas end"),
                     Err(error) => {
@@ -128,9 +135,17 @@ impl Runner {
     }
 
     /// Claims the due sagas of a database. Returns when the next one is due.
-    async fn look(self: &Arc<Runner>, database: Oid, freed: &mut HashSet<Oid>) -> Result<Option<Timestamp>> {
+    async fn look(
+        self: &Arc<Runner>,
+        database: Oid,
+        freed: &mut HashSet<Oid>,
+        has_clock_stepped: bool,
+    ) -> Result<Option<Timestamp>> {
         if !freed.contains(&database) {
             self.run_query(database, RunnerQuery::FreeOrphans).await?;
+            if has_clock_stepped {
+                self.run_query(database, RunnerQuery::WakeAll).await?;
+            }
             freed.insert(database);
         }
         loop {
@@ -224,7 +239,7 @@ impl Runner {
         let (env, mut log) =
             DatabaseEnv::new(self.clone(), database, claim, definition.clone(), record, steps);
         let wakes = drive(&definition.shape, &mut log, &env).await?;
-        Ok(wakes.map(|then| (then, claim)))
+        Ok(wakes.map(|then| (then.saturating_add(env.clock_step()), claim)))
     }
 
     async fn leave(&self, database: Oid, claim: Claim, then: Timestamp) -> Result<bool> {
@@ -265,6 +280,7 @@ impl Runner {
             RunnerQuery::FreeOrphans => {
                 log::free_orphans(owner, now(), cx).await.map(|()| QueryResult::Done)?
             }
+            RunnerQuery::WakeAll => log::wake_all(now(), cx).await.map(|()| QueryResult::Done)?,
             RunnerQuery::Claim(max) => {
                 let claimed = log::claim(owner, max, now(), cx).await?;
                 QueryResult::Claimed(claimed, log::next_due(cx).await?)
@@ -291,6 +307,7 @@ fn done(is_ours: bool) -> QueryResult {
 /// The runner's queries on the tables.
 enum RunnerQuery {
     FreeOrphans,
+    WakeAll,
     /// Claims up to this many due sagas.
     Claim(usize),
     Count(SagaState),

@@ -4,7 +4,7 @@ use crate::support::{Client, sessions, start};
 use cluster::keys::{mark_slot, mark_slots};
 use sql::commit_mark::{assign_slots, remove_older};
 use sql::node::SqlNode;
-use sql::types::now;
+use sql::shared::backup_values::micros_of;
 use storage::engine::RangeId;
 use storage::vfs::SimVfs;
 use txn::{Direction, KvBlock, Span, SplitAt};
@@ -16,7 +16,11 @@ async fn only_marks_from_before_the_cutoff_are_removed() {
     // Several batches, in which old and new keys alternate.
     client.rows("SELECT pg_commit_mark(n || ' old') FROM generate_series(1, 1500) n").await;
     assert_eq!(client.rows("SELECT pg_commit_resolve('aborted')").await, "f");
-    let cutoff = now();
+    let last_old = node.db.clock().max(node.db.snapshot_ts());
+    while node.db.clock() <= last_old {
+        tokio::task::yield_now().await;
+    }
+    let cutoff = micros_of(node.db.clock());
     client.rows("SELECT pg_commit_mark(n || ' new') FROM generate_series(1, 1500) n").await;
 
     assert_eq!(remove_older(&node.db, cutoff).await.unwrap(), 1501);

@@ -1,5 +1,6 @@
 //! Tests of the crate from outside, one program: it is linked once.
 
+mod clocks;
 mod cluster_views;
 mod commit_marks;
 mod copy;

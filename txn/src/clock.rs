@@ -4,6 +4,9 @@
 //! value lies where the pause began, and requesting that value is what makes it store a new limit. Both a reader at a timestamp
 //! within the pause and the commit that ends the pause wait for that.
 
+use std::sync::Arc;
+
+use cluster::Timeline;
 use storage::Ts;
 use storage::engine::WriteBatch;
 
@@ -15,10 +18,15 @@ const MAX_LAG_MILLIS: u64 = 10;
 const MAX_LIMITS: usize = 4;
 
 impl TxnDb {
-    /// The time of this node's clock. Timestamps are ahead of it after a leader whose clock was, and for a short time after a
-    /// start.
+    /// The value that timestamps follow. It never steps while the cluster runs, so its difference from a timestamp is a true age.
+    /// Timestamps are ahead of it for a short time after a start.
     pub fn clock(&self) -> Ts {
         self.backend.clock()
+    }
+
+    /// Converts between timestamps and wall-clock times.
+    pub fn timeline(&self) -> Arc<Timeline> {
+        self.backend.node().map(|node| node.cluster_clock().timeline()).unwrap_or_default()
     }
 
     /// From now on no commit takes a timestamp at or below `ts`, under whichever lease and clock. It must not lie above
@@ -36,7 +44,7 @@ impl TxnDb {
         Err(Error::Cluster(Box::new(cluster::Error::TimestampsExhausted)))
     }
 
-    /// A sealed timestamp above every one issued before, which follows the wall clock. May wait for the log.
+    /// A sealed timestamp above every one issued before, which follows `clock`. May wait for the log.
     pub async fn now(&self) -> Result<Ts> {
         self.keep_time().await;
         self.issue_ts().await

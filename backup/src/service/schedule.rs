@@ -8,7 +8,9 @@ use tokio::time::Instant;
 
 use super::request::usable;
 use super::{Run, Service, TakeRequest};
-use crate::{Error, OwnershipPolicy, Repository, Result, Work, compact, prune};
+use crate::owner::require_owner;
+use crate::prune::prune_before;
+use crate::{Error, OwnershipPolicy, Repository, Result, Work, compact};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// How often it looks whether the files of its last backup are still there.
@@ -95,10 +97,17 @@ async fn back_up(service: &Arc<Service>, run: &Run, due: Due) -> Result<()> {
     taken.and(prune_expired(service, run).await)
 }
 
+/// It does not `claim` the location, which may have to write to it.
 async fn prune_expired(service: &Service, run: &Run) -> Result<()> {
-    let (repository, _) = service.claim(&run.schedule.place, OwnershipPolicy::IfFree).await?;
-    let (now, keep) = (service.db.clock(), run.schedule.keep);
-    let mut pruned = Work::run(move |work| prune(work, &repository, now, keep)).await?;
+    let Some(cluster) = service.cluster() else { return Ok(()) };
+    let (now, timeline, place) = (service.db.clock(), service.db.timeline(), run.schedule.place.clone());
+    let horizon = timeline.before(now, run.schedule.keep);
+    let mut pruned = Work::run(move |work| {
+        let repository = Repository::open(work, &place)?;
+        require_owner(work, &repository, cluster)?;
+        prune_before(work, &repository, timeline.time_of(now), |_| horizon)
+    })
+    .await?;
     pruned.faults.pop().map_or(Ok(()), Err)
 }
 

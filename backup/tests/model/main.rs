@@ -1,5 +1,6 @@
 //! Backups of a running node, compared with what it has held at each commit. Garbage is collected as soon as it may be.
 
+mod clocks;
 mod data_loss;
 mod maintenance;
 mod unchanged;

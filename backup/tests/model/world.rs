@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering::SeqCst};
 use std::time::Duration;
 
 use backup::{
@@ -10,7 +11,7 @@ use backup::{
     RestoreTarget, Schedule, Service, TakeRequest, Work,
 };
 use bytes::Bytes;
-use cluster::{Node, NodeOptions, SystemEnv};
+use cluster::{Env, Node, NodeOptions, SystemEnv};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use storage::Ts;
@@ -28,7 +29,31 @@ pub(crate) const DROPPED_SPANS: u64 = 4;
 pub(crate) const TABLES: [u64; 3] = [100, 101, 102];
 const HOUR: Duration = Duration::from_secs(3600);
 
+/// The machine's clocks, with a wall clock that a test can set.
+#[derive(Default)]
+pub(crate) struct WallClock {
+    system: SystemEnv,
+    offset_millis: AtomicI64,
+}
+
+impl WallClock {
+    pub(crate) fn set(&self, offset_millis: i64) {
+        self.offset_millis.store(offset_millis, SeqCst);
+    }
+}
+
+impl Env for WallClock {
+    fn mono(&self) -> Duration {
+        self.system.mono()
+    }
+
+    fn wall_millis(&self) -> u64 {
+        self.system.wall_millis().saturating_add_signed(self.offset_millis.load(SeqCst))
+    }
+}
+
 pub(crate) struct World {
+    pub(crate) wall: Arc<WallClock>,
     disk: (SimVfs, MemEngine),
     pub(crate) node: Arc<Node>,
     pub(crate) db: Arc<TxnDb>,
@@ -54,10 +79,13 @@ pub(crate) fn table(table: u64) -> Span {
     prefix_span(&table_prefix(table, 0))
 }
 
-async fn start((vfs, engine): &(SimVfs, MemEngine)) -> (Arc<Node>, Arc<TxnDb>, Arc<Service>) {
+async fn start(
+    (vfs, engine): &(SimVfs, MemEngine),
+    wall: &Arc<WallClock>,
+) -> (Arc<Node>, Arc<TxnDb>, Arc<Service>) {
     let log = RaftLog::open(Arc::new(vfs.clone()), Path::new("log"), LogOptions::default()).unwrap();
     let engine = Arc::new(AnyEngine::from(engine.clone()));
-    let node = Node::start(NodeOptions::default(), engine, log, Arc::new(SystemEnv::default())).unwrap();
+    let node = Node::start(NodeOptions::default(), engine, log, wall.clone()).unwrap();
     // Commits of some thousand rows are large ones.
     let limits = Limits { gc_ttl: Duration::ZERO, gc_bytes: 1, buffer_bytes: 256 << 10, ..Limits::default() };
     let db = TxnDb::new(node.leader().unwrap(), limits).unwrap();
@@ -69,13 +97,14 @@ async fn start((vfs, engine): &(SimVfs, MemEngine)) -> (Arc<Node>, Arc<TxnDb>, A
 impl World {
     pub(crate) async fn new(seed: u64) -> World {
         let (disk, dir) = ((SimVfs::new(seed), MemEngine::new()), tempfile::tempdir().unwrap());
-        let (node, db, service) = start(&disk).await;
+        let wall = Arc::default();
+        let (node, db, service) = start(&disk, &wall).await;
         let place = RepositoryConfig {
             location: dir.path().join("backups").display().to_string(),
             passphrase_file: None,
         };
         let (random, clock) = (StdRng::seed_from_u64(seed), Duration::ZERO);
-        World { disk, node, db, service, dir, place, rows: Rows::new(), history: vec![], random, clock }
+        World { wall, disk, node, db, service, dir, place, rows: Rows::new(), history: vec![], random, clock }
     }
 
     pub(crate) fn directory(&self) -> PathBuf {
@@ -84,9 +113,15 @@ impl World {
 
     /// The node first: the archive gets no last round.
     pub(crate) async fn restart(&mut self) {
+        self.restart_with_clock(0).await;
+    }
+
+    /// The wall clock is set while the node is down.
+    pub(crate) async fn restart_with_clock(&mut self, offset_millis: i64) {
         self.node.shutdown().unwrap();
         self.service.stop().await;
-        (self.node, self.db, self.service) = start(&self.disk).await;
+        self.wall.set(offset_millis);
+        (self.node, self.db, self.service) = start(&self.disk, &self.wall).await;
     }
 
     pub(crate) async fn commit(&mut self, writes: impl IntoIterator<Item = (Vec<u8>, Option<Bytes>)>) {

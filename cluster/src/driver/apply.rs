@@ -176,6 +176,10 @@ impl<W> Driver<W> {
         if range == META && batch.iter().any(is_member) {
             self.load_members()?;
         }
+        let is_timeline = |op| matches!(op, Op::Put { key, .. } if key.starts_with(&keys::timeline()) || key.starts_with(&keys::format()));
+        if range == META && batch.iter().any(is_timeline) {
+            self.load_timeline()?;
+        }
         if range == META {
             self.follow_directory(&batch)?;
         }

@@ -27,6 +27,8 @@ pub(super) struct Timers {
     /// Since when it lacks leadership of some range.
     pub(super) gathers_since: Option<Duration>,
     pub(super) reluctant_until: Duration,
+    /// Since when it serves although its wall clock disagrees with the majority.
+    pub(super) wrong_clock_since: Option<Duration>,
     pub(super) full_logged_at: Option<Duration>,
     /// The log has rejected something since it was cut last.
     pub(super) lacks_room: bool,
@@ -44,6 +46,7 @@ impl<W> Driver<W> {
         self.watch_disk();
         self.check_epoch();
         self.transfer_leadership_if_low(now);
+        self.watch_clock(now);
         if !self.shared.liveness.leads() {
             self.yield_if_leading();
         }
@@ -141,8 +144,10 @@ impl<W> Driver<W> {
             (Some(*id) != lease_ack.successor, Some(*id) == lease_ack.to, self.unwillingness(*id), *id)
         });
         let rank = order.iter().position(|id| *id == self.node).unwrap_or(order.len());
-        let is_reluctant =
-            now < self.timers.reluctant_until || self.unwillingness(self.node) > 0 || self.disk.is_low();
+        let is_reluctant = now < self.timers.reluctant_until
+            || self.unwillingness(self.node) > 0
+            || self.disk.is_low()
+            || self.shared.liveness.has_wrong_clock(self.node);
         let is_named = lease_ack.successor == Some(self.node);
         let reasons = u32::from(is_reluctant && !is_named) + u32::from(self.is_left_behind());
         self.shared.scale(RANK_DELAY * rank as u32 + RELUCTANCE * reasons)

@@ -6,8 +6,12 @@
 //!    shows that nobody has been elected since, so nobody has served since the groups were begun.
 //! 3. It *serves*, with a timestamp taken after that as floor.
 //!
+//! The cluster's `time` is settled before the opening.
+//!
 //! A node that loses any of these groups *resigns* from all. So each lease has a new raft term in every one, whose first entry
 //! comes after all that older leases have proposed.
+
+mod time;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,6 +36,8 @@ pub(super) enum LeaseState {
     /// The lease is over; the node waits until another one holds all of its log.
     Leaving {
         until: Duration,
+        /// The successor that it hands over to. `None`: any will do.
+        wanted: Option<NodeId>,
     },
 }
 
@@ -50,7 +56,9 @@ impl<W> Driver<W> {
             return self.tso.rejected();
         }
         let limit = self.tso.wanted_limit();
-        self.propose(META, Command::Write(tso_limit(limit)), Origin::TsoLimit(limit));
+        assert!(limit > self.tso.current(), "a stored limit lies above every timestamp that was issued");
+        let batch = self.with_timeline(tso_limit(limit));
+        self.propose(META, Command::Write(batch), Origin::TsoLimit(limit));
     }
 
     /// Follows what raft has made of a group.
@@ -116,12 +124,17 @@ impl<W> Driver<W> {
 
     pub(super) fn open_when_gathered(&mut self) -> Result<()> {
         let is_begun = |group: &Group<W>| group.leads() && group.leadership == Leadership::Begun;
-        if !matches!(self.lease_state, LeaseState::Gathering) || !self.global_groups().all(is_begun) {
+        if !matches!(self.lease_state, LeaseState::Gathering)
+            || !self.global_groups().all(is_begun)
+            || self.awaits_clocks()
+        {
             return Ok(());
         }
         let stored = Ts(keys::get_u64(&self.engine.snapshot(), &keys::tso_limit())?.unwrap_or(0));
+        self.tso.cluster_clock().open(stored, &self.shared.liveness.clock_origins());
         let limit = self.tso.first_limit(stored);
-        let mut batch = tso_limit(limit);
+        assert!(limit > stored, "a lease issues timestamps above those of all earlier leases");
+        let mut batch = self.with_timeline(tso_limit(limit));
         if self.shared.members.get(self.node).is_none() {
             keys::put(&mut batch, keys::node(self.node), &[]);
         }
@@ -175,25 +188,33 @@ impl<W> Driver<W> {
             if self.has_reset_ranges() {
                 self.resign(None);
             }
-        } else if self.lease().is_some() {
+        } else {
+            self.hand_over_to(None);
+        }
+    }
+
+    /// Ends the lease, if there is one, in favor of one of the `successors`, or with `None` of any of them.
+    pub(super) fn hand_over_to(&mut self, wanted: Option<NodeId>) {
+        if self.lease().is_some() {
             self.shared.liveness.serve(None);
-            self.lease_state =
-                LeaseState::Leaving { until: self.env.mono() + self.shared.scale(LEADER_TRANSFER_TIMEOUT) };
+            let until = self.env.mono() + self.shared.scale(LEADER_TRANSFER_TIMEOUT);
+            self.lease_state = LeaseState::Leaving { until, wanted };
             self.leave_when_followed();
         }
     }
 
     /// Resigns as soon as that leaves no proposal open, and lets the successor win at once.
     pub(super) fn leave_when_followed(&mut self) {
-        let LeaseState::Leaving { until } = self.lease_state else { return };
+        let LeaseState::Leaving { until, wanted } = self.lease_state else { return };
+        let successors = || self.successors().filter(move |node| wanted.is_none_or(|it| it == *node));
         let has_all = |node: &NodeId| {
             let is_settled = |g: &Group<W>| g.lag(*node) == Some(0) && g.applied_index() == g.last_index();
             self.global_groups().all(is_settled)
         };
-        let successor = self.successors().find(has_all);
+        let successor = successors().find(has_all);
         if successor.is_some() || until <= self.env.mono() {
             let lag = |node: &NodeId| self.follower(*node).lag_bytes.unwrap_or(u64::MAX);
-            let successor = successor.or_else(|| self.successors().min_by_key(lag));
+            let successor = successor.or_else(|| successors().min_by_key(lag));
             tracing::info!(to = successor.map(|node| node.0), "this node transfers leadership");
             self.timers.reluctant_until = self.env.mono() + RELUCTANT_FOR;
             self.resign(successor);
@@ -201,13 +222,16 @@ impl<W> Driver<W> {
     }
 
     /// The voters that could lead now and are most willing to. A node that drains gives leadership only to a more willing one,
-    /// which would not hand it back.
-    fn successors(&self) -> impl Iterator<Item = NodeId> + use<W> {
+    /// which would not hand it back. Among these, nodes with a wrong clock count only if there are no others.
+    pub(super) fn successors(&self) -> impl Iterator<Item = NodeId> + use<W> {
         let mut live = self.shared.ranges.get(META).map(|meta| meta.voters()).unwrap_or_default();
         live.retain(|node| *node != self.node && self.is_live(*node) && !self.has_full_disk(*node));
         let min = live.iter().map(|node| self.unwillingness(*node)).min();
         let is_better = min == Some(0) || min < Some(self.unwillingness(self.node));
         live.retain(|node| is_better && Some(self.unwillingness(*node)) == min);
+        if !live.iter().all(|node| self.shared.liveness.has_wrong_clock(*node)) {
+            live.retain(|node| !self.shared.liveness.has_wrong_clock(*node));
+        }
         live.into_iter()
     }
 

@@ -27,7 +27,14 @@ impl<W> Driver<W> {
         let shared = Arc::new(Shared {
             ranges: Default::default(),
             members: Default::default(),
-            liveness: Liveness::new(node, env.clone(), transport, timeouts, injected),
+            liveness: Liveness::new(
+                node,
+                env.clone(),
+                tso.cluster_clock().clone(),
+                transport,
+                timeouts,
+                injected,
+            ),
             followers: Default::default(),
             counters: Default::default(),
             apply_states: Default::default(),
@@ -95,7 +102,8 @@ impl<W> Driver<W> {
         ranges.into_iter().try_for_each(|range| self.reopen(range))?;
         self.load_ranges()?;
         self.shared.liveness.opened(self.groups.get(&META).map(Group::term));
-        self.load_members()
+        self.load_members()?;
+        self.load_timeline()
     }
 
     /// Opens the group of a range that has just reached the engine. The loop applies what its log has beyond that.

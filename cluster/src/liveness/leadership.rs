@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;
 
 use super::{LeaseAck, Liveness, LivenessState};
+use crate::clock::mono_millis;
 use crate::driver::InjectedBug;
 use crate::lease::nanos;
 use crate::limits::{HEARTBEAT_INTERVAL, ITERATION_STALL, LAPSE};
@@ -41,6 +42,10 @@ pub(super) struct Leadership {
 impl Leadership {
     pub(super) fn term(&self) -> u64 {
         self.term
+    }
+
+    pub(super) fn quorum(&self) -> &Quorum {
+        &self.quorum
     }
 
     pub(super) fn lease(&self) -> Option<&Arc<Lease>> {
@@ -87,6 +92,7 @@ impl Liveness {
             listens_since: now,
             elected_at: now,
         });
+        self.compare_clocks(&state);
         self.send_heartbeats(&mut state, now);
     }
 
@@ -99,6 +105,7 @@ impl Liveness {
         if let Some(leadership) = &mut state.leadership {
             leadership.quorum = quorum;
         }
+        self.compare_clocks(&state);
         self.renew(&state);
     }
 
@@ -132,6 +139,7 @@ impl Liveness {
     pub(super) fn end_leadership(&self, state: &mut LivenessState, successor: Option<NodeId>, now: Duration) {
         let Some(Leadership { term, lease, .. }) = state.leadership.take() else { return };
         lease.inspect(|lease| lease.end());
+        self.compare_clocks(state);
         let until = state.lease_ack.until.max(now);
         state.lease_ack = LeaseAck { to: Some(self.node), until, term, serves: None, successor };
         state.pending_release = Some((term, successor));
@@ -176,12 +184,22 @@ impl Liveness {
         }
         leadership.heartbeat_at = now + HEARTBEAT_INTERVAL;
         let serves = leadership.lease.as_ref().map(|lease| lease.term());
-        let (term, wall_millis) = (leadership.term, self.env.wall_millis());
+        let (term, (_, origin)) = (leadership.term, self.clock.origins());
+        let wall_millis = (origin + mono_millis(now)).max(0).cast_unsigned();
         for peer in &state.peers {
             let (is_spare, is_in_sync) = (state.spares.contains(peer), state.in_sync.contains(peer));
+            let clock_offset_millis = self.offset_to_report(state, *peer, origin);
             self.send(
                 *peer,
-                HeartbeatMessage::Heartbeat { term, sent: now, serves, is_spare, is_in_sync, wall_millis },
+                HeartbeatMessage::Heartbeat {
+                    term,
+                    sent: now,
+                    serves,
+                    is_spare,
+                    is_in_sync,
+                    wall_millis,
+                    clock_offset_millis,
+                },
             );
         }
     }

@@ -4,7 +4,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::admin::MAX_CLOCK_OFFSET;
 use super::link::Purpose;
 use super::request::Request;
 use super::{Net, NetError, Rejection};
@@ -129,9 +128,11 @@ async fn check_own_address(net: Arc<Net>) {
 
 fn check_clocks(node: &Node) {
     for member in node.members().present() {
-        let offset = node.liveness().heard(member.id).map_or(0, |heard| heard.clock_offset_millis);
-        if Duration::from_millis(offset.unsigned_abs()) > MAX_CLOCK_OFFSET {
-            let what = "the clock of a node is far off this one's; no commit is at risk, but now() follows the leader's";
+        let liveness = node.liveness();
+        if let Some(offset) =
+            liveness.clock_offset_millis(member.id).filter(|_| liveness.has_wrong_clock(member.id))
+        {
+            let what = "the clock of a node disagrees with the majority, so the cluster does not use it";
             tracing::warn!(node = member.id.0, seconds = offset / 1000, "{what}");
         }
     }

@@ -9,7 +9,7 @@ use storage::log::RaftLog;
 use super::{Mailbox, Node, NodeOptions, Switch, Ticket};
 use crate::driver::{Driver, Event, InjectedBug, Parts};
 use crate::remote::Reads;
-use crate::{Applied, Env, Error, NoHandler, ProposeError, Result, Tso};
+use crate::{Applied, ClusterClock, Env, Error, NoHandler, ProposeError, Result, Tso};
 
 impl Node {
     /// Opens what the disk holds and replays the log. Nothing else happens until the caller steps the driver with
@@ -61,5 +61,9 @@ impl Node {
     /// The timestamp oracle, whichever lease it serves.
     pub fn tso(&self) -> &Tso {
         &self.tso
+    }
+
+    pub fn cluster_clock(&self) -> &Arc<ClusterClock> {
+        self.tso.cluster_clock()
     }
 }

@@ -30,7 +30,7 @@ pub struct NodeStatus {
     /// Commits that needed it would not wait for it. `None`: only a leader would know.
     pub caught_up: Option<bool>,
     pub version: String,
-    /// How far its wall clock is ahead of the leader's.
+    /// How far its wall clock is ahead of the cluster's time.
     pub clock_offset_ms: Option<i64>,
     /// See [`Health::can_stop`]. `None`: there is no leader.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -103,10 +103,8 @@ fn node_status(node: &Node, member: &Member, leader: Option<NodeId>, health: Opt
     let follower = node.followers().get(&id).copied();
     let disk_full = node.liveness().trouble(id).is_some_and(Trouble::is_disk_space);
     let (live, clock_offset_ms) = match follower {
-        _ if id == node.id() => (Some(true), Some(0)),
-        Some(follower) => {
-            (Some(follower.is_live), node.liveness().heard(id).map(|heard| heard.clock_offset_millis))
-        }
+        _ if id == node.id() => (Some(true), node.liveness().clock_offset_millis(id)),
+        Some(follower) => (Some(follower.is_live), node.liveness().clock_offset_millis(id)),
         None => ((member.state == MemberState::Removed).then_some(false), None),
     };
     let (own, can_stop) = (health.and_then(|it| it.nodes.get(&id)), health.map(|it| it.can_stop(id)));

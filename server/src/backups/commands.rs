@@ -81,11 +81,15 @@ fn kind(backup: &Manifest) -> &'static str {
 
 fn as_text(contents: &Contents) -> String {
     let row = |backup: &Manifest| {
-        let scope = backup.database.as_ref().map_or("cluster".to_owned(), |name| format!("database {name}"));
+        let scope = match &backup.database {
+            None => "cluster".to_owned(),
+            Some(_) if backup.is_partial() => "cluster, partial".to_owned(),
+            Some(name) => format!("database {name}"),
+        };
         let cluster = backup.cluster.map_or("unknown".to_owned(), |id| id.to_string());
         [
             backup.id.to_string(),
-            time(backup.ts),
+            time(contents.time_of(backup.ts)),
             kind(backup).to_owned(),
             scope,
             size(backup.bytes()),
@@ -96,7 +100,7 @@ fn as_text(contents: &Contents) -> String {
         columns(["backup", "taken", "kind", "of", "size", "cluster"], contents.backups.iter().map(row));
     text += &format!("\narchive     {}\n", size(contents.archive_bytes()));
     text.extend(contents.owner().map(|id| format!("owner       cluster {id}\n")));
-    for (from, to) in contents.restorable().into_iter().filter(|(from, to)| from != to) {
+    for (from, to) in contents.restorable_times().into_iter().filter(|(from, to)| from != to) {
         text += &format!("any second  from {} to {}\n", time(from), time(to));
     }
     text
@@ -105,7 +109,7 @@ fn as_text(contents: &Contents) -> String {
 fn as_json(contents: &Contents) -> Result<String, StartError> {
     let row = |backup: &Manifest| {
         serde_json::json!({
-            "backup": backup.id, "taken_at": time(backup.ts), "kind": kind(backup), "parent": backup.parent,
+            "backup": backup.id, "taken_at": time(contents.time_of(backup.ts)), "kind": kind(backup), "parent": backup.parent,
             "database": backup.database, "entries": backup.entries(), "bytes": backup.bytes(), "version": backup.version,
             "cluster": backup.cluster.map(|id| id.to_string()),
         })
@@ -115,7 +119,7 @@ fn as_json(contents: &Contents) -> Result<String, StartError> {
         "backups": contents.backups.iter().map(row).collect::<Vec<_>>(),
         "owner": contents.owner().map(|id| id.to_string()),
         "archive_bytes": contents.archive_bytes(),
-        "restorable": contents.restorable().into_iter().map(span).collect::<Vec<_>>(),
+        "restorable": contents.restorable_times().into_iter().map(span).collect::<Vec<_>>(),
     }))
 }
 

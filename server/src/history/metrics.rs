@@ -44,11 +44,11 @@ impl MetricHistory {
 
     /// Takes a sample at each step until dropped. A failed write leaves a gap, and does not affect the node.
     pub(crate) async fn record(self, role: Arc<Role>) {
-        let (env, step_millis) = (role.node.cluster.env().clone(), FINE.step * 1000);
+        let (clock, step_millis) = (role.node.cluster.cluster_clock().clone(), FINE.step * 1000);
+        let now_millis = || clock.time_millis().unsigned_abs();
         let (mut previous, mut is_failing) = (None, false);
         loop {
-            let (history, role, time) =
-                (self.clone(), role.clone(), (env.wall_millis() + step_millis / 2) / 1000);
+            let (history, role, time) = (self.clone(), role.clone(), (now_millis() + step_millis / 2) / 1000);
             let step = tokio::task::spawn_blocking(move || {
                 let reading = Reading::of(&role);
                 let stored =
@@ -60,7 +60,7 @@ impl MetricHistory {
                 tracing::warn!(%error, "the metric history cannot be written");
             }
             (previous, is_failing) = (Some(reading), stored.is_err());
-            tokio::time::sleep(Duration::from_millis(step_millis - env.wall_millis() % step_millis)).await;
+            tokio::time::sleep(Duration::from_millis(step_millis - now_millis() % step_millis)).await;
         }
     }
 

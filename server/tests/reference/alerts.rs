@@ -98,6 +98,14 @@ const ALERTS: &[Alert] = &[
         action: "Look for a disk that hangs, a machine that swaps, or lost packets between the nodes.",
     },
     Alert {
+        name: "ClockWrong",
+        severity: WARNING,
+        when: "abs(phantomdb_clock_offset_seconds) > 1 or abs(phantomdb_clock_seconds - timestamp(phantomdb_clock_seconds)) > 30",
+        lasts: "2m",
+        summary: "The clock of {{ $labels.instance }} is {{ $value | humanizeDuration }} off its cluster's, or that of Prometheus.",
+        action: "Synchronize the clocks, for example with NTP. A lone node follows its wrong clock, and so does a majority.",
+    },
+    Alert {
         name: "ReplicationLags",
         severity: WARNING,
         when: "min by (job, phantomdb_cluster, node) (phantomdb_replication_caught_up) == 0",

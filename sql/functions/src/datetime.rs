@@ -297,12 +297,13 @@ const TABLE: Table = &[
     ("now", |cx, _| Ok(Datum::Timestamp(cx.caller.transaction_start()))),
     ("statement_timestamp", |cx, _| Ok(Datum::Timestamp(cx.caller.statement_start()))),
     ("timeofday", |cx, _| {
-        let now = jiff::Timestamp::now();
+        let now = jiff::Timestamp::from_microsecond(calendar::now() + calendar::UNIX_EPOCH_MICROS)
+            .map_err(|_| integer_range("timestamp"))?;
         let shown = now.to_zoned_datetime(cx.fmt.time_zone.clone()).strftime("%a %b %d %H:%M:%S.%6f %Y %Z");
         Ok(Datum::text(shown.to_string()))
     }),
     ("clock_timestamp", |_, _| {
-        let now = jiff::Timestamp::now().as_microsecond() - calendar::UNIX_EPOCH_MICROS;
+        let now = calendar::now();
         if calendar::timestamp_is_valid(now) {
             Ok(Datum::Timestamp(now))
         } else {

@@ -50,6 +50,9 @@ pub enum StepKind {
     Call,
 }
 
+/// The clocks of two leaders may differ by this much.
+const MAX_CLOCK_SKEW: Duration = Duration::from_secs(2);
+
 /// How often a step is tried, and the pauses in between, which double.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Retry {
@@ -212,7 +215,7 @@ impl Shape {
             return match can_compensate {
                 true if has_failed || is_late => Next::Become(SagaState::Compensating),
                 false if has_failed => Next::Become(SagaState::Stuck(Direction::Forward)),
-                _ => match due(&open, now) {
+                _ => match self.due(&open, now) {
                     Next::Wait(until) if can_compensate => {
                         Next::Wait(log.deadline.map_or(until, |deadline| until.min(deadline)))
                     }
@@ -234,7 +237,7 @@ impl Shape {
                 return Next::Become(SagaState::Stuck(Direction::Back));
             }
             if !open.is_empty() {
-                return due(&open, now);
+                return self.due(&open, now);
             }
         }
         Next::Become(SagaState::Compensated)
@@ -276,6 +279,21 @@ impl Shape {
         }
     }
 
+    fn due(&self, open: &[(Task, Entry)], now: Timestamp) -> Next {
+        let is_due = |(task, entry): &&(Task, Entry)| {
+            let step = &self.0[task.step];
+            let pause = step.retry.pause(entry.attempts).max(step.must_retry.pause(entry.attempts));
+            let left = Duration::from_micros(entry.due.saturating_sub(now).max(0).unsigned_abs());
+            // If more than the whole pause is left, the clock has been set back.
+            entry.phase == Phase::Calling || left.is_zero() || left > pause.saturating_add(MAX_CLOCK_SKEW)
+        };
+        let due: Vec<Task> = open.iter().filter(is_due).map(|(task, _)| *task).collect();
+        if !due.is_empty() {
+            return Next::Run(due);
+        }
+        Next::Wait(open.iter().map(|(_, entry)| entry.due).min().unwrap_or(now))
+    }
+
     fn stages(&self) -> impl DoubleEndedIterator<Item = Range<usize>> {
         let steps = &self.0;
         let starts = (0..steps.len()).filter(|&at| at == 0 || steps[at - 1].stage != steps[at].stage);
@@ -290,13 +308,4 @@ fn open(log: &Log, stage: Range<usize>, direction: Direction) -> Vec<(Task, Entr
         (task, log.entry(task).unwrap_or_default())
     };
     stage.map(entry).filter(|(_, entry)| !entry.is_over()).collect()
-}
-
-fn due(open: &[(Task, Entry)], now: Timestamp) -> Next {
-    let is_due = |entry: &Entry| entry.phase == Phase::Calling || entry.due <= now;
-    let due: Vec<Task> = open.iter().filter(|(_, entry)| is_due(entry)).map(|(task, _)| *task).collect();
-    if !due.is_empty() {
-        return Next::Run(due);
-    }
-    Next::Wait(open.iter().map(|(_, entry)| entry.due).min().unwrap_or(now))
 }

@@ -4,7 +4,7 @@
 
 use crate::drive::{Lost, Report, SagaEnv, StepError, drive};
 use crate::machine::{
-    Direction, Entry, Failure, Log, Retry, SagaState, Shape, StepKind, StepShape, Task, Timestamp,
+    Direction, Entry, Failure, Log, Next, Retry, SagaState, Shape, StepKind, StepShape, Task, Timestamp,
 };
 use futures::FutureExt;
 use parking_lot::Mutex;
@@ -322,4 +322,18 @@ fn pauses_double_up_to_the_maximum() {
     let why = Failure { message: String::new(), is_final: false, is_uncertain: false };
     let due = |attempts| shape.failed(&log, task, Entry { attempts, ..Entry::default() }, &why, 0).due;
     assert_eq!([1, 2, 3, 4, 8].map(due), [100_000, 200_000, 400_000, 500_000, 500_000]);
+}
+
+#[test]
+fn a_clock_that_is_set_back_prolongs_no_pause() {
+    let retry = Retry { max: 9, first_pause: Duration::from_secs(10), max_pause: Duration::from_secs(10) };
+    let shape = Shape(vec![StepShape { retry, must_retry: retry, ..step(0, StepKind::Call) }]);
+    let (mut log, task) =
+        (Log::new(1, SagaState::Running, None), Task { step: 0, direction: Direction::Forward });
+    let (why, hour) =
+        (Failure { message: String::new(), is_final: false, is_uncertain: false }, 3_600_000_000);
+    let waiting = shape.failed(&log, task, Entry { attempts: 1, ..Entry::default() }, &why, hour);
+    log.put(task, waiting);
+    assert_eq!(shape.next(&log, hour), Next::Wait(hour + 10_000_000));
+    assert_eq!(shape.next(&log, 0), Next::Run(vec![task]));
 }

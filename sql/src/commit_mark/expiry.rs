@@ -1,11 +1,12 @@
-//! Removes commit marks after a day. An hourly scan costs less than an index by time, which every commit would write.
+//! Removes commit marks after a day in which the cluster has run, so a wrong clock expires none.
+//! An hourly scan costs less than an index by time, which every commit would write.
 
 use super::{CommitMark, FENCES, GLOBAL_MARKS, SID, slots};
 use sql_catalog::txn_error;
 use sql_runtime::node::SqlNode;
+use sql_state::shared::backup_values::micros_of;
 use sql_state::shared::commit_mark::{XID_OUTCOMES, XID_STARTS};
 use sql_types::Result;
-use sql_types::types::now;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use storage::key::{prefix_span, table_prefix};
@@ -34,7 +35,8 @@ pub(crate) fn start(node: &Arc<SqlNode>) {
 async fn run(node: Weak<SqlNode>) {
     tokio::time::sleep(FIRST_DELAY).await;
     while let Some(db) = node.upgrade().map(|node| node.db.clone()) {
-        if let Err(error) = remove_older(&db, now() - RETENTION.as_micros() as i64).await {
+        let cutoff = micros_of(db.timeline().before(db.clock(), RETENTION));
+        if let Err(error) = remove_older(&db, cutoff).await {
             tracing::warn!(%error, "expired commit marks were not removed");
         }
         drop(db);
@@ -42,7 +44,7 @@ async fn run(node: Weak<SqlNode>) {
     }
 }
 
-/// Removes the marks that were written before a `timestamptz`, and returns their number.
+/// Removes the marks that were written before `cutoff` (see `CommitMark::written`), and returns their number.
 pub async fn remove_older(db: &Arc<TxnDb>, cutoff: i64) -> Result<usize> {
     let span_of = |index| prefix_span(&table_prefix(SID, index));
     // An unavailable range must not keep the marks of the others.

@@ -12,20 +12,19 @@ use super::{CommitMark, FENCES, MarkKey, SID, key_used, resolve_row, slots};
 use sql_catalog::txn_error;
 use sql_runtime::access::ExecContext;
 use sql_types::Result;
-use sql_types::types::now;
 use storage::key::{prefix_end, prefix_span, table_prefix};
-use txn::{Direction, KvBlock, ReadView, Span, Transaction};
+use txn::{Direction, KvBlock, ReadView, Span, Transaction, TxnDb};
 
 pub(super) const PREFIX: &[u8] = b"pg_local:";
 
 /// `slot` is the result of `slots::choose`.
-pub(super) async fn mark(txn: &mut Transaction, slot: &[u8], mark: &MarkKey) -> Result<()> {
+pub(super) async fn mark(db: &TxnDb, txn: &mut Transaction, slot: &[u8], mark: &MarkKey) -> Result<()> {
     let (fence, view) = (mark.in_index(FENCES), txn.view());
     if view.get(&fence).await.map_err(txn_error)?.is_some() {
         return Err(key_used());
     }
     txn.require(fence, view.ts());
-    txn.put_own(mark.after(slot), CommitMark { is_committed: true, written: now() }.encode().into());
+    txn.put_own(mark.after(slot), CommitMark::new(true, db).encode().into());
     Ok(())
 }
 

@@ -122,7 +122,7 @@ fn record(event: &Event<'_>, operation: &str, relation: Option<&Relation>, old: 
             Oid::XID8,
             if event.is_transactional() { Datum::Int8(commit.tag.cast_signed()) } else { Datum::Null },
         ),
-        (Oid::TIMESTAMPTZ, time_of(commit.ts)),
+        (Oid::TIMESTAMPTZ, time_of(event.time)),
         (Oid::TEXT, Datum::text(operation)),
         (Oid::TEXT, relation.map_or(Datum::Null, |it| Datum::text(&it.schema))),
         (Oid::TEXT, relation.map_or(Datum::Null, |it| Datum::text(&it.name))),

@@ -147,7 +147,7 @@ impl Writer<'_> {
         let commit = self.event.commit;
         self.start(b'B');
         self.data.put_u64(commit.commit_lsn().0);
-        self.data.put_i64(micros_of(commit.ts));
+        self.data.put_i64(micros_of(self.event.time));
         self.data.put_u32(self.event.xid());
         if let Some(origin) = self.event.origin {
             self.finish(None);
@@ -165,7 +165,7 @@ impl Writer<'_> {
         self.data.put_u8(0);
         self.data.put_u64(commit.commit_lsn().0);
         self.data.put_u64(commit.end_lsn().0);
-        self.data.put_i64(micros_of(commit.ts));
+        self.data.put_i64(micros_of(self.event.time));
         self.finish(Some(self.event.lsn));
     }
 

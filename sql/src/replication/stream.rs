@@ -8,6 +8,7 @@ use sql_runtime::node::slots::{SenderStatus, Slot};
 use sql_types::{Result, SqlError};
 use std::collections::VecDeque;
 use std::mem::take;
+use storage::Ts;
 use txn::{ChangeEvent, ChangeReader, LoggedCommit, Lsn};
 
 /// The limit of a reader that follows the log for ever.
@@ -31,6 +32,8 @@ pub(super) struct Event<'s> {
     pub(super) kind: EventKind,
     pub(super) lsn: Lsn,
     pub(super) commit: LoggedCommit,
+    /// The wall-clock time of the commit.
+    pub(super) time: Ts,
     pub(super) origin: Option<&'s Origin>,
     /// The catalog as of the change.
     pub(super) catalog: &'s CatalogSnapshot,
@@ -101,8 +104,9 @@ impl ChangeStream {
         };
         let (lsn, kind) = self.decode(event).await?;
         let commit = self.commit.ok_or_else(|| SqlError::internal("a change outside a transaction"))?;
+        let time = self.slot.node.db.timeline().time_of(commit.ts);
         let mut event =
-            Event { kind, lsn, commit, origin: self.origin.as_ref(), catalog: self.decoder.catalog() };
+            Event { kind, lsn, commit, time, origin: self.origin.as_ref(), catalog: self.decoder.catalog() };
         if !event.is_transactional() {
             // No commit message follows, so the consumer must be able to confirm this LSN.
             event.lsn = commit.end_lsn();

@@ -6,7 +6,9 @@ use super::store::{Fields, boolean, int4, int8, run_query, text, timestamp};
 use super::values::StepResult;
 use serde_json::Value;
 use sql_runtime::access::ExecContext;
+use sql_state::shared::backup_values::{micros_of, ts_of};
 use sql_types::{Result, SqlError, SqlState};
+use txn::TxnDb;
 
 const PHASES: [(&str, Phase); 5] = [
     ("calling", Phase::Calling),
@@ -77,7 +79,8 @@ fn state_named(name: &str, compensates: bool) -> Result<SagaState> {
 
 /// `None`: the saga is not `owner`'s any more.
 pub(crate) async fn read_saga(saga: i64, owner: i64, cx: &mut ExecContext<'_>) -> Result<Option<Record>> {
-    let select = "SELECT definition, token::text, args::text, role, revision, state, compensates, deadline
+    let select =
+        "SELECT definition, token::text, args::text, role, revision, state, compensates, deadline, started
         FROM pg_saga.saga WHERE id = $1 AND owner = $2";
     let Some(row) = run_query(select, &[int8(Some(saga)), int8(Some(owner))], cx).await?.rows.pop() else {
         return Ok(None);
@@ -87,7 +90,16 @@ pub(crate) async fn read_saga(saga: i64, owner: i64, cx: &mut ExecContext<'_>) -
     let (role, revision) = (sql_types::Oid(row.required_number()?), row.required_number()?);
     let state = state_named(&row.required_text()?, row.is_true())?;
     let args = serde_json::from_str(&args).map_err(damaged)?;
-    Ok(Some(Record { definition, token, args, role, revision, state, deadline: row.number() }))
+    let (deadline, started) = (row.number(), row.required_number()?);
+    let deadline = deadline.map(|deadline| deadline.saturating_add(skipped_since(started, &cx.node.db)));
+    Ok(Some(Record { definition, token, args, role, revision, state, deadline }))
+}
+
+/// The microseconds by which the clock has been set forward since a time. They do not count toward a deadline.
+fn skipped_since(time: Timestamp, db: &TxnDb) -> i64 {
+    let (timeline, time) = (db.timeline(), ts_of(time));
+    let then = timeline.timestamps_at(time).pop();
+    then.map_or(0, |then| (micros_of(then) - micros_of(timeline.relative_timestamp(time))).max(0))
 }
 
 pub(crate) async fn read_steps(
@@ -234,6 +246,12 @@ pub(crate) async fn claim(
 pub(crate) async fn next_due(cx: &mut ExecContext<'_>) -> Result<Option<Timestamp>> {
     let select = "SELECT next_run FROM pg_saga.saga WHERE next_run IS NOT NULL ORDER BY next_run LIMIT 1";
     Ok(run_query(select, &[], cx).await?.rows.pop().and_then(|row| Fields::of(row).number()))
+}
+
+/// Makes all waiting sagas due, so that each works out anew how long it has to wait.
+pub(crate) async fn wake_all(now: Timestamp, cx: &mut ExecContext<'_>) -> Result<()> {
+    let update = "UPDATE pg_saga.saga SET next_run = $1 WHERE next_run > $1";
+    run_query(update, &[timestamp(Some(now))], cx).await.map(drop)
 }
 
 /// Frees the sagas of nodes that are gone. With one node that is everybody but `owner`.

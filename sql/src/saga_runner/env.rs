@@ -39,6 +39,8 @@ pub(super) struct DatabaseEnv {
     token: String,
     args: Vec<Value>,
     memory: Mutex<Memory>,
+    /// The lead of the timestamps when the saga was read.
+    lead_millis: i64,
 }
 
 /// What the steps have left, as the log has it.
@@ -78,7 +80,16 @@ impl DatabaseEnv {
     ) -> (DatabaseEnv, Log) {
         let memory = Mutex::new(Memory { results: steps.results, requests: steps.requests });
         let Record { token, args, role, .. } = record;
-        (DatabaseEnv { runner, database, claim, definition, role, token, args, memory }, steps.log)
+        let lead_millis = runner.node.db.timeline().lead_millis();
+        (
+            DatabaseEnv { runner, database, claim, definition, role, token, args, memory, lead_millis },
+            steps.log,
+        )
+    }
+
+    /// The microseconds by which the clock has been set forward since the saga was read. Its timers ignore that.
+    pub(super) fn clock_step(&self) -> i64 {
+        (self.lead_millis - self.runner.node.db.timeline().lead_millis()) * 1000
     }
 
     /// The same for every attempt at a step, and for no other one.
@@ -251,7 +262,7 @@ fn trouble(error: &SqlError) -> StepError {
 
 impl SagaEnv for DatabaseEnv {
     fn now(&self) -> Timestamp {
-        now()
+        now() - self.clock_step()
     }
 
     async fn run(&self, task: Task, done: Entry, then: Option<SagaState>) -> Result<(), StepError> {

@@ -165,7 +165,25 @@ impl Session {
             let message = "AS OF SYSTEM TIME must be a time, not null";
             return Err(SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, message));
         };
-        Ok(ts_of(micros))
+        let (timeline, time) = (self.node.db.timeline(), ts_of(micros));
+        match is_interval {
+            true => Ok(timeline.relative_timestamp(time)),
+            false => self.only_timestamp(&timeline.timestamps_at(time)),
+        }
+    }
+
+    /// Of the timestamps at which the clock has shown a time, the one that can be read. If none can, any shows why.
+    fn only_timestamp(&self, candidates: &[Ts]) -> Result<Ts> {
+        let db = &self.node.db;
+        let retained = db.gc_safe_point()..=db.clock().max(db.snapshot_ts());
+        let readable: Vec<Ts> = candidates.iter().copied().filter(|ts| retained.contains(ts)).collect();
+        let message = match (&readable[..], candidates) {
+            ([ts], _) | ([], [ts, ..]) => return Ok(*ts),
+            ([], []) => "AS OF SYSTEM TIME names a time that the clock has skipped",
+            _ => "AS OF SYSTEM TIME is ambiguous, because the clock was set back",
+        };
+        Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
+            .with_hint("An interval, such as '-10s', does not depend on the steps of the clock."))
     }
 
     /// SET TRANSACTION SNAPSHOT.

@@ -63,8 +63,9 @@ fn a_timestamp_that_was_read_stays_as_it_was_under_a_leader_whose_clock_is_behin
     durable_state.clock = Arc::default();
     durable_state.clock.pass(MINUTE);
     let (machine, db) = Machine::start(&durable_state, None).unwrap();
-    assert!(db.clock() < timestamp && write(&machine, &db, "new") > timestamp);
-    assert_eq!([read(&machine, &db, db.clock()), read(&machine, &db, timestamp)], ["old", "old"]);
+    assert!(db.clock() >= timestamp, "the timestamps go on, however far the wall clock is behind");
+    assert!(write(&machine, &db, "new") > timestamp);
+    assert_eq!(read(&machine, &db, timestamp), "old");
 }
 
 #[test]

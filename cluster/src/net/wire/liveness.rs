@@ -14,7 +14,15 @@ impl Payload for HeartbeatMessage {
 
     fn into_proto(self) -> proto::Message {
         let kind = match self {
-            HeartbeatMessage::Heartbeat { term, sent, serves, is_spare, is_in_sync, wall_millis } => {
+            HeartbeatMessage::Heartbeat {
+                term,
+                sent,
+                serves,
+                is_spare,
+                is_in_sync,
+                wall_millis,
+                clock_offset_millis,
+            } => {
                 let (sent_nanos, serves) = (nanos(sent), serves.map(|term| term.0));
                 Kind::Heartbeat(proto::Heartbeat {
                     term,
@@ -23,6 +31,7 @@ impl Payload for HeartbeatMessage {
                     is_spare,
                     is_in_sync,
                     wall_millis,
+                    clock_offset_millis,
                 })
             }
             HeartbeatMessage::LeaseAck { term, sent, duration, is_blank, wall_millis } => {
@@ -55,9 +64,18 @@ impl Payload for HeartbeatMessage {
                 is_spare,
                 is_in_sync,
                 wall_millis,
+                clock_offset_millis,
             }) => {
                 let (sent, serves) = (Duration::from_nanos(sent_nanos), serves.map(Term));
-                HeartbeatMessage::Heartbeat { term, sent, serves, is_spare, is_in_sync, wall_millis }
+                HeartbeatMessage::Heartbeat {
+                    term,
+                    sent,
+                    serves,
+                    is_spare,
+                    is_in_sync,
+                    wall_millis,
+                    clock_offset_millis,
+                }
             }
             Kind::LeaseAck(proto::LeaseAck { term, sent_nanos, duration_nanos, is_blank, wall_millis }) => {
                 HeartbeatMessage::LeaseAck {
@@ -80,5 +98,28 @@ impl Payload for HeartbeatMessage {
                 })
             }
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_heartbeat_reads_back() {
+        for (serves, is_spare, clock_offset_millis) in [(Some(Term(2)), true, Some(-7)), (None, false, None)]
+        {
+            let (term, sent, is_in_sync, wall_millis) = (3, Duration::from_nanos(300), !is_spare, 9);
+            let heartbeat = HeartbeatMessage::Heartbeat {
+                term,
+                sent,
+                serves,
+                is_spare,
+                is_in_sync,
+                wall_millis,
+                clock_offset_millis,
+            };
+            assert_eq!(HeartbeatMessage::from_proto(heartbeat.into_proto()), Some(heartbeat));
+        }
     }
 }

@@ -5,10 +5,10 @@ use super::trust::{Authorities, is_loopback};
 use super::{Denial, ProviderOptions};
 use crate::access::{Method, UserMap, maps_to};
 use crate::http_client::root_cause;
-use cluster::{Env, SystemEnv};
 use parking_lot::Mutex;
 use reqwest::{Client, Url, redirect};
 use serde::Deserialize;
+use sql::types::datetime::calendar::{UNIX_EPOCH_MICROS, now};
 use std::collections::HashMap;
 use std::error::Error;
 use std::sync::Arc;
@@ -100,7 +100,7 @@ impl Issuer {
     }
 
     fn objection(&self, claims: &Claims) -> Option<&'static str> {
-        let now = Duration::from_millis(SystemEnv::default().wall_millis()).as_secs_f64();
+        let now = (now() + UNIX_EPOCH_MICROS) as f64 / 1e6;
         let conditions = [
             (claims.is("iss", &self.url), "is from another issuer"),
             (claims.includes("aud", &self.audience), "is for another audience"),

@@ -33,7 +33,7 @@ pub(super) async fn history(State(api): State<Arc<Api>>, uri: Uri) -> Result<Jso
     let backend = api.backend()?;
     let (history, now) = (
         backend.shared.role.node.history.metrics.clone(),
-        backend.shared.role.node.cluster.env().wall_millis() / 1000,
+        backend.shared.role.node.cluster.cluster_clock().time_millis().unsigned_abs() / 1000,
     );
     let chart = tokio::task::spawn_blocking(move || history.chart(now, seconds));
     chart.await.map_err(ApiError::internal)?.map(Json).map_err(ApiError::internal)

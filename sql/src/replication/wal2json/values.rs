@@ -85,7 +85,7 @@ impl Printer<'_> {
     }
 
     pub(super) fn commit_time(&self) -> String {
-        string(&self.text(Oid::TIMESTAMPTZ, &time_of(self.event.commit.ts)).unwrap_or_default())
+        string(&self.text(Oid::TIMESTAMPTZ, &time_of(self.event.time)).unwrap_or_default())
     }
 
     /// The value of a domain is always a string.

@@ -33,13 +33,13 @@ pub fn kind(incremental: bool) -> &'static str {
     if incremental { "incremental" } else { "full" }
 }
 
-/// The timestamp that a `timestamptz` means.
+/// A `timestamptz` as a time of the `Timeline`, which knows its timestamp.
 pub fn ts_of(micros: i64) -> Ts {
     let millis = micros.saturating_add(UNIX_EPOCH_MICROS) / 1000;
     Ts::from_millis(u64::try_from(millis).unwrap_or_default().min(Ts::MAX.millis()))
 }
 
-/// As a `timestamptz`.
+/// A time of the `Timeline` as a `timestamptz`.
 pub fn time_of(ts: Ts) -> Datum {
     Datum::Timestamp(micros_of(ts))
 }

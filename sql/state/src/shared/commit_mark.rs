@@ -9,7 +9,9 @@
 //! | start of a transaction: `table prefix (sid 18, index 2) · id u64 BE` | the same |
 //! | its outcome: `table prefix (sid 18, index 3) · id u64 BE` | the same |
 
+use super::backup_values::micros_of;
 use sql_types::{Result, SqlError, SqlState};
+use txn::TxnDb;
 
 pub const SID: u64 = 18;
 /// The indexes of `SID`.
@@ -21,11 +23,16 @@ const FORMAT: u8 = 1;
 
 pub struct CommitMark {
     pub is_committed: bool,
-    /// As a `timestamptz`.
+    /// A timestamp of the oracle, in microseconds since 2000. Unlike a wall clock, it never steps.
     pub written: i64,
 }
 
 impl CommitMark {
+    /// A mark that is written now.
+    pub fn new(is_committed: bool, db: &TxnDb) -> CommitMark {
+        CommitMark { is_committed, written: micros_of(db.clock().max(db.snapshot_ts())) }
+    }
+
     pub fn encode(&self) -> Vec<u8> {
         [&[FORMAT, u8::from(self.is_committed)][..], &self.written.to_le_bytes()].concat()
     }

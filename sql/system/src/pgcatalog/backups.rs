@@ -13,9 +13,15 @@ use sql_state::shared::backups::{Backups, ProgressRow, ScheduleRow};
 use sql_types::Result;
 use sql_types::types::Datum;
 use std::time::Duration;
+use storage::Ts;
 
 fn backups<'c>(cx: &'c CatalogCx<'_>) -> Option<&'c dyn Backups> {
     cx.session.node.as_ref()?.backups.as_deref()
+}
+
+/// The time at which a timestamp was issued.
+fn issued_at(cx: &CatalogCx<'_>, ts: Option<Ts>) -> Datum {
+    ts.zip(cx.session.node.as_ref()).map_or(Datum::Null, |(ts, node)| time_of(node.db.timeline().time_of(ts)))
 }
 
 fn guarded(cx: &CatalogCx<'_>, text: Option<&str>) -> Datum {
@@ -35,9 +41,9 @@ pub(super) fn schedules(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<R
             ("archive", flag(schedule.archive)),
             ("encrypted", flag(schedule.place.passphrase_file.is_some())),
             ("paused", flag(row.paused)),
-            ("last_backup", row.last_backup.map_or(Datum::Null, time_of)),
-            ("last_full_backup", row.last_full_backup.map_or(Datum::Null, time_of)),
-            ("archived_until", row.archived_until.map_or(Datum::Null, time_of)),
+            ("last_backup", issued_at(cx, row.last_backup)),
+            ("last_full_backup", issued_at(cx, row.last_full_backup)),
+            ("archived_until", issued_at(cx, row.archived_until)),
             ("error", guarded(cx, row.error.as_deref())),
         ];
         named(view, &known)
@@ -54,7 +60,7 @@ pub(super) fn progress(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Ro
             ("location", guarded(cx, Some(&row.location))),
             ("datname", optional(row.database.as_deref())),
             ("kind", name(kind(row.incremental))),
-            ("snapshot", time_of(row.ts)),
+            ("snapshot", issued_at(cx, Some(row.ts))),
             ("entries_read", number(row.entries_read)),
             ("bytes_written", number(row.bytes_written)),
             ("fraction_done", Datum::Float8(row.fraction_done)),
@@ -81,7 +87,7 @@ pub(super) fn jobs(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> 
             ("state", name(if row.paused { "paused" } else { "running" })),
             ("phase", optional(phase)),
             ("tuples_done", backup.map_or(Datum::Null, |backup| number(backup.entries_read))),
-            ("job_start", backup.map_or(Datum::Null, |backup| time_of(backup.ts))),
+            ("job_start", issued_at(cx, backup.map(|backup| backup.ts))),
             ("error", guarded(cx, row.error.as_deref())),
         ];
         named(view, &known)

@@ -15,7 +15,7 @@ use sql_state::shared::{SequenceState, check_bounds, check_notification};
 use sql_syntax::lexer::MAX_IDENTIFIER;
 use sql_syntax::words::Privileges;
 use sql_types::registry::{Registry, table};
-use sql_types::types::datetime::calendar::UNIX_EPOCH_MICROS;
+use sql_types::types::datetime::calendar;
 use sql_types::types::{Datum, TypeRef, format_type, format_type_be};
 use sql_types::{Oid, Result, SqlError, SqlState};
 use std::net::SocketAddr;
@@ -149,14 +149,14 @@ fn sleep(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
 
 /// `pg_sleep_for(interval)`: as long as from now to that much later.
 pub(crate) fn sleep_for(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
-    let now = jiff::Timestamp::now().as_microsecond() - UNIX_EPOCH_MICROS;
+    let now = calendar::now();
     let then = add_interval(Some(&cx.fmt.time_zone), now, args::interval(&args[0])?)?;
     sleep(cx, &[Datum::Float8((then - now) as f64 / 1e6)])
 }
 
 /// `pg_sleep_until(timestamptz)`.
 pub(crate) fn sleep_until(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
-    let now = jiff::Timestamp::now().as_microsecond() - UNIX_EPOCH_MICROS;
+    let now = calendar::now();
     sleep(cx, &[Datum::Float8((args::timestamp(&args[0])? as f64 - now as f64) / 1e6)])
 }
 

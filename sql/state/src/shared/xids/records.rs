@@ -8,7 +8,6 @@ use super::{RunningXid, XidStatus, Xids};
 use crate::shared::commit_mark::{CommitMark, SID, XID_OUTCOMES, XID_STARTS};
 use crate::shared::peers::block_on;
 use sql_catalog::txn_error;
-use sql_types::types::now;
 use sql_types::{Oid, Result, SqlError};
 use std::sync::{Arc, Weak};
 use storage::key::table_prefix;
@@ -55,8 +54,8 @@ impl Xids {
         if let Some(status) = self.status(xid)? {
             return Ok(Some(status));
         }
-        block_on(self.runtime.spawn(self.clone().recall(xid)))
-            .map_err(|failed| SqlError::internal(failed.to_string()))?
+        let recalled = self.runtime.spawn(self.clone().recall(xid));
+        block_on(async { recalled.await.map_err(|failed| SqlError::internal(failed.to_string()))? })
     }
 
     fn write_later(self: &Arc<Self>, key: Key, mark: &CommitMark) {
@@ -93,8 +92,9 @@ impl RunningXid {
     /// A client learns the id, and may ask for its status after a restart.
     pub fn record_start(&mut self) {
         if self.unrecorded.is_none() {
-            let written = *self.unrecorded.insert(now());
-            self.xids.write_later(key(XID_STARTS, self.xid), &CommitMark { is_committed: false, written });
+            let start = CommitMark::new(false, &self.xids.db);
+            self.unrecorded = Some(start.written);
+            self.xids.write_later(key(XID_STARTS, self.xid), &start);
         }
     }
 

@@ -1,5 +1,6 @@
 //! Days and microseconds since 2000-01-01 against the proleptic Gregorian calendar.
 
+use std::sync::OnceLock;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 pub const MICROS_PER_SECOND: i64 = 1_000_000;
@@ -131,12 +132,22 @@ pub fn iso_week(days: i64) -> (i64, i64) {
     (year, (day_of_year(year, month, day) - 1) / 7 + 1)
 }
 
+/// Takes a reading of the machine's clock, in milliseconds since 1970, and returns the milliseconds to add to it.
+type Correction = Box<dyn Fn(i64) -> i64 + Send + Sync>;
+
+static CORRECTION: OnceLock<Correction> = OnceLock::new();
+
+/// Makes `now` follow the cluster's time if this machine's clock is wrong. All nodes of one process share that clock, so only the first
+/// call counts.
+pub fn correct_clock(correction: Correction) {
+    CORRECTION.get_or_init(|| correction);
+}
+
 /// Microseconds since 2000-01-01 UTC.
 #[expect(clippy::disallowed_methods, reason = "the one place where statements get their time")]
 pub fn now() -> i64 {
-    const EPOCH_2000_SECONDS: u64 = 946_684_800;
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    since.as_micros() as i64 - (EPOCH_2000_SECONDS * 1_000_000) as i64
+    let micros = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_micros() as i64;
+    micros + CORRECTION.get().map_or(0, |correction| correction(micros / 1000) * 1000) - UNIX_EPOCH_MICROS
 }
 
 #[cfg(test)]

@@ -582,7 +582,7 @@ impl DateTimeParser<'_> {
 
 /// Now in microseconds since 2000-01-01 UTC.
 pub(super) fn now(io: &Io<'_>) -> i64 {
-    io.now.unwrap_or_else(|| jiff::Timestamp::now().as_microsecond() - calendar::UNIX_EPOCH_MICROS)
+    io.now.unwrap_or_else(calendar::now)
 }
 
 /// The number that a text starts with, 0 without one, and the rest.
