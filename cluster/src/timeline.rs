@@ -79,31 +79,20 @@ impl Timeline {
     /// The timestamps at which the clock has shown a time, or will show it, in ascending order. There is none if the clock has skipped
     /// the time, and there are several if it was set back.
     pub fn timestamps_at(&self, time: Ts) -> Vec<Ts> {
-        let (periods, mut found) = (Vec::from_iter(self.periods()), vec![]);
-        for (at, period) in periods.iter().enumerate() {
-            // A gap was a downtime, unless the clock has stepped there, or has later been set back into it.
-            let until = match &periods[at + 1..] {
-                [next, later @ ..]
-                    if next.lead == period.lead
-                        && later.iter().all(|it| it.first_time() >= next.first_time()) =>
-                {
-                    next.from
-                }
-                _ => period.until,
-            };
-            if (period.from..until).contains(&millis(time).saturating_add(period.lead)) {
-                found.push(shifted(time, period.lead));
-            }
-        }
-        found
+        let has_it = |(period, until): &(&Period, i64)| {
+            (period.from..*until).contains(&millis(time).saturating_add(period.lead))
+        };
+        self.known_periods().filter(has_it).map(|(period, _)| shifted(time, period.lead)).collect()
     }
 
-    /// The times of the timestamps from `first` to `last`, as spans that include both ends. A step divides them.
+    /// The times of the timestamps from `first` to `last`, as spans that include both ends. A step divides them, and so does a gap
+    /// that was no downtime.
     pub fn times_of(&self, first: Ts, last: Ts) -> Vec<(Ts, Ts)> {
         let (mut spans, mut from) = (vec![], first);
-        for (period, next) in self.periods().zip(self.periods().skip(1)) {
-            if period.lead != next.lead && millis(from) < next.from && next.from <= millis(last) {
-                let end = timestamp(period.until).prev().max(from);
+        for ((period, until), next) in self.known_periods().zip(self.periods().skip(1)) {
+            let is_divided = period.lead != next.lead || until != next.from;
+            if is_divided && millis(from) < next.from && next.from <= millis(last) {
+                let end = timestamp(until).prev().max(from);
                 spans.push((self.time_of(from), self.time_of(end)));
                 from = timestamp(next.from);
             }
@@ -177,6 +166,18 @@ impl Timeline {
         }
     }
 
+    /// Each period, with the timestamp up to which its times hold. That includes the following gap if it was a downtime. It was none if
+    /// the clock has stepped there, or has later been set back into it.
+    fn known_periods(&self) -> impl Iterator<Item = (&Period, i64)> {
+        self.periods().enumerate().map(move |(at, period)| {
+            let mut later = self.periods().skip(at + 1);
+            let next = later.next().filter(|next| {
+                next.lead == period.lead && later.all(|it| it.first_time() >= next.first_time())
+            });
+            (period, next.map_or(period.until, |next| next.from))
+        })
+    }
+
     fn periods(&self) -> impl DoubleEndedIterator<Item = &Period> {
         self.past.iter().chain([&self.current])
     }
@@ -243,6 +244,7 @@ mod tests {
         assert_eq!(timeline, Timeline::default(), "a quick restart");
         timeline.resume(at(100), 5_000 * MINUTE);
         assert_eq!(meanings(&timeline, 200), [200]);
+        assert_eq!(timeline.times_of(at(90), at(5_010)), [(at(90), at(5_010))]);
         assert_eq!([5, 30].map(|minutes| before(&timeline, 5_010, minutes)), [5_005, 80]);
         assert_eq!(timeline.elapsed(at(80), at(5_010)), Duration::from_mins(30));
     }
@@ -258,6 +260,8 @@ mod tests {
             // The commits of minute 105 have timestamps of minute 5,105, which nobody can know.
             assert_eq!([99, 105, 111].map(|time| meanings(&timeline, time)), [vec![99], vec![], vec![5_111]]);
             assert_eq!(before(&timeline, 5_120, 30), 90);
+            let spans = [(at(90), at(100).prev()), (at(5_100), at(5_110).prev()), (at(110), at(120))];
+            assert_eq!(timeline.times_of(at(90), at(5_120)), spans);
         }
     }
 
