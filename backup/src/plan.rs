@@ -129,7 +129,10 @@ impl Contents {
             _ => self.backups.iter().filter(serves).collect(),
         };
         let Some(newest) = backups.last() else {
-            return Err(self.nothing("there is no backup to begin with"));
+            return Err(self.nothing(match self.backups.iter().any(Manifest::is_partial) {
+                true => "there is no whole backup to begin with, and the partial ones lack some tables",
+                false => "there is no backup to begin with",
+            }));
         };
         match (restore_target.at, named) {
             (_, None) if self.is_ambiguous() => wrong(

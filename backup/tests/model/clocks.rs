@@ -85,7 +85,8 @@ async fn a_start_with_a_fast_clock_prunes_nothing() {
     let by_hand = world.with(move |work, it| backup::prune(work, &it, now, Duration::from_hours(1))).await;
     assert_eq!((by_hand.unwrap().backups, backups(&world).await.len()), (0, 3));
 
-    world.wall.set(0);
+    // The correction comes a minute later. The times up to the oracle's stored limit count as shown before the restart.
+    world.wall.set(60_000);
     moments.push(moment(&mut world).await);
     assert_restores(&mut world, &moments).await;
     assert!(refusal(&world, shifted(now, MONTH)).await.contains("no backup and archive lead to"));
