@@ -248,6 +248,10 @@ pub enum InjectedBug {
     ReleaseBeforeGrantsExpire,
     /// A replica applies a move of spans before the source's entries that precede it.
     MoveOvertakesSource,
+    /// Each node takes its own wall clock for the time, and timestamps follow every step of the leader's.
+    OwnClockTrusted,
+    /// The meta leader keeps its lease although another voter reaches the majorities of more placed ranges.
+    LeaderKeepsUnreachedRanges,
 }
 
 /// What a driver is made of.

@@ -61,6 +61,8 @@ pub const LAPSE: Duration = Duration::from_secs(1);
 pub const SYNC_STALL: Duration = Duration::from_millis(250);
 /// A node whose loop has been in one iteration for this long counts as dead: above what the engine stalls under load.
 pub const ITERATION_STALL: Duration = Duration::from_secs(10);
+/// A gateway whose loop has waited this long for its disk ends its epoch. Its sessions end with that, so it waits longer than a leader.
+pub const GATEWAY_STALL: Duration = Duration::from_secs(2);
 /// A node that has not been heard for this long is not live.
 pub const SILENCE: Duration = Duration::from_secs(1);
 /// A connection that has shown no sign of carrying what is sent for this long is recreated.
@@ -133,6 +135,10 @@ pub const SURVEY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The next survey comes this soon while a node or a range is new: about what a commit would wait for a follower that is in sync.
 pub const EARLY_SURVEY_INTERVAL: Duration = Duration::from_millis(300);
+
+/// Another voter must reach the majorities of more placed ranges for this long before the meta leader hands over to it. When a node
+/// returns, its links to the others do not all come back at once.
+pub const BETTER_CONNECTED_FOR: Duration = Duration::from_millis(800);
 
 /// How long a report on the replicas of a placed range counts, so that one lost report changes nothing.
 pub const PROGRESS_LIFETIME: Duration = Duration::from_secs(3);

@@ -8,12 +8,14 @@
 //! - A node fetches the `replicas` that the directory gives it, and removes those that it takes away.
 //! - A replica serves its own node's reads only while it is `readable`.
 //! - Each node reports the `progress` of the replicas that it leads.
+//! - A meta leader that is cut off from a range's majority hands over to a voter with better `connectivity`.
 //! - An operator can `reset` a range that has lost its majority.
 //!
 //! Whatever a replica cannot make sense of, it ends by removing its data and fetching a snapshot. Its log and its vote stay.
 
 mod assign;
 mod change;
+mod connectivity;
 mod directory;
 mod forward;
 mod lead;
@@ -40,6 +42,8 @@ pub(super) struct PlacedRanges<W> {
     leads: lead::Leads,
     replicas: replicas::Replicas,
     surveys: progress::SurveyState,
+    /// The nodes that have replied to a probe since the last survey.
+    probe_replies: BTreeSet<NodeId>,
     /// Local replicas that are not readable, or may have ceased to be.
     unreadable: BTreeSet<RangeId>,
     /// The ranges that this node is to be the only voter of.
@@ -50,9 +54,19 @@ pub(super) struct PlacedRanges<W> {
 
 impl<W> Default for PlacedRanges<W> {
     fn default() -> PlacedRanges<W> {
-        let (directory, assignments, leads, replicas, surveys, unreadable, resets, loopback) =
+        let (directory, assignments, leads, replicas, surveys, probe_replies, unreadable, resets, loopback) =
             Default::default();
-        PlacedRanges { directory, assignments, leads, replicas, surveys, unreadable, resets, loopback }
+        PlacedRanges {
+            directory,
+            assignments,
+            leads,
+            replicas,
+            surveys,
+            probe_replies,
+            unreadable,
+            resets,
+            loopback,
+        }
     }
 }
 
@@ -63,6 +77,8 @@ impl<W> Driver<W> {
             Some(Kind::Propose(propose)) => self.on_propose(from, &envelope, propose),
             Some(Kind::Survey(survey)) => self.on_survey(from, &envelope, survey),
             Some(Kind::Reset(descriptor)) => self.on_reset(Term(envelope.term), &descriptor),
+            Some(Kind::Probe(_)) => self.on_probe(from),
+            Some(Kind::ProbeReply(_)) => _ = self.placed.probe_replies.insert(from),
             Some(answer) if self.lease().is_some_and(|lease| lease.term().0 == envelope.term) => {
                 self.learn_reported(&envelope.descriptors);
                 self.on_answer(from, &envelope, answer);

@@ -9,6 +9,7 @@ use storage::engine::{RangeId, WriteBatch};
 
 use super::{Node, Proposal};
 use crate::driver::Event;
+use crate::limits::GATEWAY_STALL;
 use crate::{Lease, Route};
 
 /// See the module documentation. When the epoch is over everything is rejected with `LeadershipLost`. The node ends it by
@@ -24,6 +25,18 @@ impl Deref for Gateway {
 
     fn deref(&self) -> &Node {
         &self.node
+    }
+}
+
+impl Node {
+    /// Whether this node has been unable to apply for so long that it must not be a gateway: its disk hangs, or its engine has no room.
+    pub fn is_stalled(&self) -> bool {
+        self.liveness().is_stalled_for(self.scale(GATEWAY_STALL))
+    }
+
+    /// Whether this node may become a gateway: its sessions would not wait for its replicas.
+    pub fn can_be_gateway(&self) -> bool {
+        self.is_caught_up() && !self.has_full_disk() && !self.is_stalled()
     }
 }
 

@@ -3,6 +3,9 @@
 //! A range that nobody serves is offered to one live voter after the other. The lease does not depend on it: a range without a
 //! majority is unavailable, and the others go on. A new lease offers the ranges that statements wait for at once, and
 //! the others in batches, so that their elections do not hold those up.
+//!
+//! A node whose disk hangs still acknowledges heartbeats. It counts as *stalled* when it reports trouble and its loop leaves a survey
+//! unanswered, and then loses all its ranges at once, except for those of its gateway, which go with the epoch.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -11,13 +14,14 @@ use std::time::Duration;
 
 use storage::engine::RangeId;
 
+use super::connectivity::Connectivity;
 use super::forward::Forwarded;
 use crate::descriptor::Role;
 use crate::driver::Driver;
 use crate::lease::nanos;
 use crate::limits::{
-    ACCEPT_TIMEOUT, ASSIGNMENT_TIMEOUT, EARLY_SURVEY_INTERVAL, HEARTBEAT_INTERVAL, RECALL_TIMEOUT,
-    SURVEY_INTERVAL, UNAVAILABLE_TIMEOUT,
+    ACCEPT_TIMEOUT, ASSIGNMENT_TIMEOUT, EARLY_SURVEY_INTERVAL, FORWARD_TIMEOUT, HEARTBEAT_INTERVAL,
+    RECALL_TIMEOUT, SURVEY_INTERVAL, UNAVAILABLE_TIMEOUT,
 };
 use crate::proto::placement::envelope::Kind;
 use crate::proto::placement::survey::Readiness;
@@ -28,6 +32,8 @@ use crate::{Applied, Descriptor, NodeId, ProposeError, SpanSet};
 
 /// Of first offers that nobody waits for, and that are not answered yet.
 const MAX_OPEN_OFFERS: usize = 128;
+/// It outweighs all other reasons not to lead a range.
+const STALLED_RELUCTANCE: u8 = 8;
 
 pub(super) struct Assignments<W> {
     /// Empty without a lease.
@@ -37,7 +43,12 @@ pub(super) struct Assignments<W> {
     has_new_ranges: bool,
     last_number: u64,
     pub(super) last_sequence: u64,
-    live: BTreeSet<NodeId>,
+    pub(super) live: BTreeSet<NodeId>,
+    stalled: BTreeSet<NodeId>,
+    /// When each node was sent the first survey since its last answer.
+    unanswered_since: BTreeMap<NodeId, Duration>,
+    /// `None`: the live nodes are a majority of every range.
+    pub(super) connectivity: Option<Connectivity>,
     survey_at: Duration,
     /// `Shared::should_yield` at the last survey.
     should_yield: bool,
@@ -54,6 +65,9 @@ impl<W> Default for Assignments<W> {
             last_number,
             last_sequence,
             live,
+            stalled: BTreeSet::new(),
+            unanswered_since: BTreeMap::new(),
+            connectivity: None,
             survey_at,
             should_yield: false,
             has_reset_ranges: false,
@@ -202,9 +216,15 @@ impl<W> Driver<W> {
         }
         let members = self.shared.members.all();
         let live = members.keys().copied().filter(|node| *node == self.node || self.is_live(*node)).collect();
+        let stalled = self.stalled_nodes(now);
         let (own, should_yield) = (&mut self.placed.assignments, self.shared.should_yield.load(Relaxed));
-        if own.live != live || own.should_yield != should_yield || own.survey_at <= now {
-            (own.live, own.should_yield, own.survey_at) = (live, should_yield, now + SURVEY_INTERVAL);
+        if own.live != live
+            || own.stalled != stalled
+            || own.should_yield != should_yield
+            || own.survey_at <= now
+        {
+            (own.live, own.stalled) = (live, stalled);
+            (own.should_yield, own.survey_at) = (should_yield, now + SURVEY_INTERVAL);
             self.survey_nodes();
         }
         let (busy, awaited) =
@@ -220,6 +240,18 @@ impl<W> Driver<W> {
         due.extend(waiting.drain(..waiting.len().min(MAX_OPEN_OFFERS.saturating_sub(open))));
         self.placed.assignments.busy.extend(waiting);
         due.into_iter().for_each(|range| self.look_after_assignment(range, now));
+    }
+
+    fn stalled_nodes(&self, now: Duration) -> BTreeSet<NodeId> {
+        let unanswered = self.placed.assignments.unanswered_since.iter();
+        let overdue = unanswered.filter(|(_, since)| **since + self.shared.scale(FORWARD_TIMEOUT) <= now);
+        overdue.map(|(node, _)| *node).filter(|node| self.shared.liveness.trouble(*node).is_some()).collect()
+    }
+
+    /// Whether a range is assigned to a stalled node, and has another voter to try that is not.
+    fn should_leave_stalled(&self, range: RangeId, assignee: NodeId) -> bool {
+        let stalled = &self.placed.assignments.stalled;
+        stalled.contains(&assignee) && self.choose(range).is_some_and(|other| !stalled.contains(&other))
     }
 
     /// Also finds the ranges whose leader is gone, or should not lead.
@@ -238,7 +270,9 @@ impl<W> Driver<W> {
         for (range, node) in due {
             let better = self.choose(range).filter(|better| self.reluctance(*better) < self.reluctance(node));
             match better {
-                _ if !live.contains(&node) => self.vacate(range, None),
+                _ if !live.contains(&node) || self.should_leave_stalled(range, node) => {
+                    self.vacate(range, None)
+                }
                 Some(node) => self.hand_on(range, Assignee { node, is_gateway: false }),
                 None => {}
             }
@@ -262,7 +296,11 @@ impl<W> Driver<W> {
         // A node that is being decommissioned may be dead too.
         let yields_to_clients = self.placed.assignments.should_yield
             && self.shared.members.present().iter().all(|member| live.contains(&member.id));
+        let probers = self.choose_probers();
         for node in live {
+            if *node != self.node {
+                self.placed.assignments.unanswered_since.entry(*node).or_insert(now);
+            }
             let readiness: Readiness =
                 health.nodes.get(node).map_or(Readiness::Undecided, |it| it.readiness.into());
             let survey = Survey {
@@ -271,12 +309,13 @@ impl<W> Driver<W> {
                 readiness: readiness.into(),
                 sent_nanos: nanos(now),
                 yields_to_clients,
+                asks_for_probes: probers.contains(node),
             };
             self.order(*node, RangeId(0), 0, Kind::Survey(survey));
         }
     }
 
-    fn survey_early(&mut self) {
+    pub(super) fn survey_early(&mut self) {
         let assignments = &mut self.placed.assignments;
         assignments.survey_at = assignments.survey_at.min(self.env.mono() + EARLY_SURVEY_INTERVAL);
     }
@@ -285,7 +324,9 @@ impl<W> Driver<W> {
         if progress.is_starting {
             self.survey_early();
         }
+        let connected = progress.connected.iter().copied().map(NodeId).collect();
         self.shared.reports.lock().record(from, progress);
+        self.on_connected(from, connected);
     }
 
     fn look_after_assignment(&mut self, range: RangeId, now: Duration) {
@@ -295,6 +336,7 @@ impl<W> Driver<W> {
             Phase::Vacant { retry_at } if retry_at <= now => self.offer_to_next(range, now),
             Phase::Offered { .. }
                 if !is_live
+                    || self.should_leave_stalled(range, assignee.node)
                     || it.since + 2 * self.shared.scale(ASSIGNMENT_TIMEOUT) + it.transfer_time() <= now =>
             {
                 self.vacate(range, None);
@@ -348,7 +390,10 @@ impl<W> Driver<W> {
     }
 
     pub(super) fn reluctance(&self, node: NodeId) -> u8 {
-        self.unwillingness(node) + u8::from(self.has_full_disk(node))
+        let is_stalled = self.placed.assignments.stalled.contains(&node);
+        self.unwillingness(node)
+            + u8::from(self.has_full_disk(node))
+            + STALLED_RELUCTANCE * u8::from(is_stalled)
     }
 
     /// `None`: no voter is left to try, or too few are live.
@@ -387,6 +432,10 @@ impl<W> Driver<W> {
         let (assignments, now) = (&mut self.placed.assignments, self.env.mono());
         let Some(it) = assignments.ranges.get_mut(&range) else { return };
         assignments.busy.insert(range);
+        assert!(
+            it.number < number,
+            "a range's fences rise, so that no earlier assignment can commit after a later one"
+        );
         (it.number, it.assignee, it.since, it.successor) = (number, assignee, now, None);
         it.was_delegated |= assignee.is_gateway;
         it.proposals.iter_mut().for_each(Forwarded::put_in_doubt);
@@ -438,6 +487,7 @@ impl<W> Driver<W> {
     }
 
     pub(super) fn on_answer(&mut self, from: NodeId, envelope: &Envelope, answer: Kind) {
+        self.placed.assignments.unanswered_since.remove(&from);
         let range = RangeId(envelope.range);
         let it = self.placed.assignments.ranges.get(&range);
         let phase =
@@ -500,6 +550,7 @@ impl<W> Driver<W> {
             .is_some_and(|it| it.voters().contains(&node) && it.frozen_for().is_none());
         let is_fit = is_voter
             && self.placed.assignments.live.contains(&node)
+            && !self.placed.assignments.stalled.contains(&node)
             && self.shared.progress.gate(range).is_none();
         let it = self.placed.assignments.ranges.get_mut(&range);
         let Some(it) = it.filter(|it| is_fit && it.phase == Phase::Served && !it.assignee.is_gateway) else {

@@ -344,7 +344,8 @@ impl<W> Driver<W> {
                 }
                 _ => None,
             }));
-        let progress = self.answer_survey(&survey, served);
+        let mut progress = self.answer_survey(&survey, served);
+        progress.connected = self.probe_if_asked(&survey);
         self.answer(from, RangeId(0), Fence::of(envelope), Kind::Progress(progress));
     }
 

@@ -1,0 +1,107 @@
+//! A meta leader that is cut off from the majority of a placed range hands over to a voter that is not.
+//!
+//! Only the meta leader exchanges heartbeats with all nodes, so it cannot tell a dead node from a broken link. While it lacks some
+//! range's majority, its surveys therefore ask the voters of the meta group to probe all members. It hands over to one that has been
+//! connected to the majorities of more ranges for [`BETTER_CONNECTED_FOR`].
+//!
+//! The leader probes too, and counts for itself every node that answers either a heartbeat or a probe. So each handover raises the
+//! number of ranges that the leader counts, and the lease cannot return to a node while the links stay as they are.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use crate::NodeId;
+use crate::driver::{Driver, InjectedBug};
+use crate::limits::BETTER_CONNECTED_FOR;
+use crate::liveness::Quorum;
+use crate::proto::placement::envelope::Kind;
+use crate::proto::placement::{Envelope, Probe, Survey};
+
+/// What the meta leader has learnt from probes, since it has lacked some majority.
+#[derive(Default)]
+pub(super) struct Connectivity {
+    /// The nodes that have replied to its own last probes.
+    own: BTreeSet<NodeId>,
+    /// The voters whose reports have all been better than its own since that time.
+    better_since: BTreeMap<NodeId, Duration>,
+}
+
+impl<W> Driver<W> {
+    /// At the meta leader, before a survey: returns the nodes that are to probe.
+    pub(super) fn choose_probers(&mut self) -> Vec<NodeId> {
+        let live = &self.placed.assignments.live;
+        let is_missed = self.shared.members.present().iter().any(|member| !live.contains(&member.id))
+            && self.ranges_without_majority(live) > 0;
+        if !is_missed || self.injected == Some(InjectedBug::LeaderKeepsUnreachedRanges) {
+            self.placed.assignments.connectivity = None;
+            return vec![];
+        }
+        let probers = Vec::from_iter(self.successors().chain([self.node]));
+        let is_first = self.placed.assignments.connectivity.is_none();
+        let known = self.placed.assignments.connectivity.get_or_insert_default();
+        known.better_since.retain(|node, _| probers.contains(node));
+        // The replies to these probes are reported with the next survey.
+        if is_first {
+            self.survey_early();
+        }
+        probers
+    }
+
+    /// Sends the next probes. Returns this node, and those that have replied to the last ones.
+    pub(super) fn probe_if_asked(&mut self, survey: &Survey) -> Vec<u64> {
+        let replies = std::mem::take(&mut self.placed.probe_replies);
+        if !survey.asks_for_probes {
+            return vec![];
+        }
+        for member in self.shared.members.present() {
+            if member.id != self.node {
+                self.send_probe(member.id, Kind::Probe(Probe {}));
+            }
+        }
+        replies.into_iter().chain([self.node]).map(|node| node.0).collect()
+    }
+
+    pub(super) fn on_probe(&mut self, from: NodeId) {
+        self.send_probe(from, Kind::ProbeReply(Probe {}));
+    }
+
+    fn send_probe(&mut self, to: NodeId, kind: Kind) {
+        self.send_placement(to, Envelope { kind: Some(kind), ..Envelope::default() });
+    }
+
+    /// At the meta leader: a node has answered a survey.
+    pub(super) fn on_connected(&mut self, from: NodeId, connected: BTreeSet<NodeId>) {
+        let assignments = &self.placed.assignments;
+        let Some(known) = &assignments.connectivity else { return };
+        let is_better = self.successors().any(|node| node == from)
+            && self.quorum().is_met(|node| connected.contains(&node))
+            && self.ranges_without_majority(&connected)
+                < self.ranges_without_majority(&(&assignments.live | &known.own));
+        let Some(known) = &mut self.placed.assignments.connectivity else { return };
+        if from == self.node {
+            known.own = connected;
+            return;
+        }
+        if !is_better {
+            known.better_since.remove(&from);
+            return;
+        }
+        let now = self.env.mono();
+        if now < *known.better_since.entry(from).or_insert(now) + self.shared.scale(BETTER_CONNECTED_FOR) {
+            return self.survey_early();
+        }
+        tracing::warn!(
+            to = from.0,
+            "this node gives up leadership: another voter reaches the majorities of more ranges"
+        );
+        self.hand_over_to(Some(from));
+    }
+
+    /// Counts the placed ranges that could not commit on these nodes alone.
+    fn ranges_without_majority(&self, nodes: &BTreeSet<NodeId>) -> usize {
+        let table = self.shared.ranges.table();
+        let placed = table.by_id.values().filter(|range| range.is_placed());
+        let quorums = placed.map(|range| Quorum([range.voters(), range.former_voters()]));
+        quorums.filter(|quorum| !quorum.is_met(|node| nodes.contains(&node))).count()
+    }
+}
