@@ -77,7 +77,7 @@ use routing::{Lead, Routing};
 pub(crate) use transfer::MAX_CONCURRENT_RECALLS;
 
 use crate::outage::RangeSet;
-use crate::{Error, Result};
+use crate::{Error, Result, TxnDb};
 
 /// The version of the messages between a gateway and the other nodes. A node joins only a meta leader with the same one.
 const PROTOCOL: u32 = 5;
@@ -110,6 +110,21 @@ pub(crate) struct Peers {
     withholds_grants: AtomicBool,
     /// At the meta leader: the ranges that it has recalled and cannot open. At a gateway: all unavailable ones, as of its renewal.
     pub(crate) unavailable: tokio::sync::watch::Sender<RangeSet>,
+}
+
+impl TxnDb {
+    /// Whether commits may have to wait for other nodes.
+    pub fn is_in_cluster(&self) -> bool {
+        !matches!(self.peers.role, Role::Alone)
+    }
+
+    /// Whether a commit that was sent may outlast a failover: a placed range is unavailable, or the meta leader knows of a full disk.
+    pub fn may_hold_up_commits(&self) -> bool {
+        let knows_full_disk = |leader: &cluster::Leader| {
+            leader.has_full_disk() || leader.followers().values().any(|it| it.is_live && it.has_full_disk)
+        };
+        !self.unavailable_ranges().is_empty() || self.backend.leader().is_some_and(knows_full_disk)
+    }
 }
 
 impl Peers {
@@ -196,6 +211,15 @@ impl Peers {
         match &self.role {
             Role::MetaLeader(node) => Ok(&**node),
             Role::Gateway(epoch) => Ok(&*epoch.node),
+            Role::Alone => Err(Error::NotLeader),
+        }
+    }
+
+    /// The lease or epoch under which this node answers clients.
+    fn lease(&self) -> Result<&cluster::Lease> {
+        match &self.role {
+            Role::MetaLeader(node) => Ok(node.lease()),
+            Role::Gateway(epoch) => Ok(&epoch.lease),
             Role::Alone => Err(Error::NotLeader),
         }
     }

@@ -83,8 +83,14 @@ pub(crate) enum Bug {
     LargeRollsNothingBack,
     /// Old versions go while somebody reads them.
     PinsIgnored,
-    /// Versions in transit to the data space do not hold the safe point back.
+    /// The spans of versions in transit to the data space are not exempt from the safe point.
     UnmovedIgnored,
+    /// The safe point stands still while a range is unavailable.
+    GcWaitsForLostRanges,
+    /// A commit waits until its shard of the change log has merged into its range, which needs every replica.
+    ShardsAwaitMerges,
+    /// A reader of the change log needs the shards of all databases.
+    StreamsWaitForLostRanges,
     /// A new leader looks for the spill areas of lost transactions when its own have begun.
     LeftoversSoughtLate,
     /// A prepared transaction comes back without the locks of its tables.
@@ -161,6 +167,8 @@ pub(crate) enum Bug {
     OpenSpillAreasRemoved,
     /// A commit that a failover has interrupted is sent again, whether or not it has happened.
     CommitsInDoubtRepeated,
+    /// A gateway that cannot apply keeps its epoch.
+    SickGatewayRenews,
 }
 
 /// The injected bug of a node, if there is one.

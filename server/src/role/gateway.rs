@@ -253,7 +253,8 @@ impl Role {
             let leader = self.node.cluster.members().get(channel.peer());
             leader.is_some_and(|leader| leader.profile.format() >= cluster::Format::CURRENT)
         };
-        while !(*orders.borrow() == Order::Join && is_current() && self.is_available() && self.is_healthy()) {
+        let is_fit = || self.is_available() && self.node.cluster.can_be_gateway();
+        while !(*orders.borrow() == Order::Join && is_current() && is_fit()) {
             tokio::select! {
                 Ok(()) = directives.changed() => {}
                 () = self.closes() => return false,
@@ -347,11 +348,6 @@ impl Role {
 
     fn is_available(&self) -> bool {
         !self.is_closing() && !self.is_draining()
-    }
-
-    /// Its reads would not wait for its replica.
-    fn is_healthy(&self) -> bool {
-        self.node.cluster.is_caught_up() && !self.node.cluster.has_full_disk()
     }
 
     fn report(&self) -> Report {

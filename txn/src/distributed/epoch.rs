@@ -64,8 +64,8 @@ struct EpochState {
     is_leaving: bool,
     /// The gateway has ended it for good, or has failed to join.
     has_left: bool,
-    /// Its ranges are being recalled, because another gateway cannot reach it.
-    is_unreachable: bool,
+    /// Its ranges are being recalled, because it is unfit to lead them.
+    is_recalling: bool,
 }
 
 impl Epoch {
@@ -79,12 +79,13 @@ impl Epoch {
         })
     }
 
-    pub(super) fn renew(&self, db: &Arc<TxnDb>, renew: Renew) -> Result<Renewed> {
-        renew
-            .unreachable
-            .iter()
-            .filter_map(|epoch| db.epoch_of(*epoch))
-            .for_each(|it| it.recall_ranges(db.clone()));
+    pub(super) fn renew(self: &Arc<Self>, db: &Arc<TxnDb>, renew: Renew) -> Result<Renewed> {
+        for epoch in renew.unreachable.iter().filter_map(|epoch| db.epoch_of(*epoch)) {
+            epoch.recall_ranges(db.clone(), "another gateway cannot reach it");
+        }
+        if self.has_full_disk(db) && db.peers.routing.table().routes_to(self.peer.epoch) {
+            self.clone().recall_ranges(db.clone(), "its disk is full");
+        }
         let unavailable_ranges = db.unavailable_ranges().into_iter().map(|range| range.0).collect();
         let (node, mut state) = (db.peers.leader_node()?, self.state.lock());
         if self.peer.channel.is_closed() {
@@ -111,19 +112,21 @@ impl Epoch {
         })
     }
 
-    /// Another gateway has lost its link to this one.
-    fn recall_ranges(self: Arc<Self>, db: Arc<TxnDb>) {
-        if std::mem::replace(&mut self.state.lock().is_unreachable, true) {
+    /// Its ranges would take no new rows. It can run sessions for as long as its reserve lets it apply.
+    fn has_full_disk(&self, db: &TxnDb) -> bool {
+        let followers = db.backend.leader().map(|leader| leader.followers());
+        followers.is_some_and(|all| all.get(&self.peer.channel.peer()).is_some_and(|it| it.has_full_disk))
+    }
+
+    fn recall_ranges(self: Arc<Self>, db: Arc<TxnDb>, why: &str) {
+        if std::mem::replace(&mut self.state.lock().is_recalling, true) {
             return;
         }
-        tracing::info!(
-            node = self.peer.channel.peer().0,
-            "recalling the ranges of a gateway that another cannot reach"
-        );
+        tracing::info!(node = self.peer.channel.peer().0, "recalling the ranges of a gateway: {why}");
         self.peer.channel.clone().spawn(async move {
             // It fails only when the lease ends.
             drop(transfer::recall_from(&db, self.peer.epoch).await);
-            self.state.lock().is_unreachable = false;
+            self.state.lock().is_recalling = false;
         });
     }
 
@@ -166,7 +169,9 @@ impl Epoch {
     }
 
     fn advance(&self, phase: Phase) {
-        *self.phase.lock() = phase;
+        let before = std::mem::replace(&mut *self.phase.lock(), phase);
+        assert!(before < phase, "an epoch expires once, and ends after that");
+        assert!(self.peer.channel.is_closed(), "an epoch that has lost its locks takes no more requests");
         self.advanced.notify_waiters();
     }
 

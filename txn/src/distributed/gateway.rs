@@ -3,6 +3,9 @@
 //! When a term is over, the gateway forgets what it held as a leader of ranges, and keeps what its own sessions hold. It sends
 //! that to the next meta leader (`resumption`), ahead of all other requests. It answers clients again only when the layer above
 //! has caught up (`open`). Until then the table locks of other nodes stay in force, because their DDL may have committed.
+//!
+//! Other nodes wait for a gateway as long as its epoch lasts. So one that cannot apply ends its epoch (`give_up`), and with it its
+//! ranges, locks and sessions. One that cannot even do that misses its renewals.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -222,6 +225,9 @@ async fn forget_term(db: &TxnDb, epoch: &OwnEpoch, term: &GatewayTerm) {
 
 async fn keep_renewing(db: &TxnDb, epoch: &OwnEpoch, term: &GatewayTerm) {
     loop {
+        if term.node.is_stalled() && give_up(db, "its disk does not respond, or has no room") {
+            return;
+        }
         let is_suspended = !term.node.lease().is_valid() && !epoch.lease.is_valid();
         if renew(db, epoch, term, is_suspended).await.is_err() {
             return;
@@ -231,6 +237,18 @@ async fn keep_renewing(db: &TxnDb, epoch: &OwnEpoch, term: &GatewayTerm) {
             select(db.backend.pause(RENEW_INTERVAL), pin!(term.renew_now.notified())).await;
         }
     }
+}
+
+/// Ends the epoch of a gateway that cannot apply, and returns whether it has. While the meta leader grants nothing, the epoch goes on:
+/// all nodes may be stalled together, and then nobody could take over.
+pub(super) fn give_up(db: &TxnDb, why: &str) -> bool {
+    let epoch = db.peers.own_epoch().ok().filter(|epoch| epoch.term().node.lease().is_valid());
+    let epoch = epoch.filter(|_| !db.participant.injected.has(Bug::SickGatewayRenews));
+    if let Some(epoch) = epoch {
+        tracing::warn!("this node gives up its sessions and ranges: {why}");
+        epoch.end();
+    }
+    epoch.is_some()
 }
 
 fn oldest_snapshot(db: &TxnDb) -> Ts {

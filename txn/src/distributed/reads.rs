@@ -13,6 +13,7 @@
 //! that arrives brings latches along.
 
 use std::collections::BTreeMap;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -22,7 +23,7 @@ use cluster::proto::txn::request::Kind;
 use cluster::proto::txn::{self as proto, Close, Closed, ClosedIndex, Read, SafePoints, Seal, Timestamp};
 use cluster::snapshot::AppliedIndexes;
 use cluster::{Descriptor, SpanSet};
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, Either, select};
 use storage::Ts;
 use storage::engine::{ApplyState, RangeId, Span, WriteBatch};
 use txn_keys::Coverage;
@@ -32,7 +33,7 @@ use super::epoch::{Epoch, safe_points};
 use super::peer::Peer;
 use super::read_lease::{self, Recalls};
 use super::routing::Lead;
-use super::wire;
+use super::{gateway, wire};
 use crate::injected::Bug;
 use crate::large::spill_area::{self, Layout};
 use crate::outage::{RangeSet, unavailable};
@@ -223,13 +224,28 @@ impl TxnDb {
         }
     }
 
+    /// Waits until this node has applied so far. A gateway that gets no closer during a whole attempt gives up its epoch.
     pub(super) async fn reach(&self, applied_indexes: AppliedIndexes) -> Result<()> {
-        while !applied_indexes.is_empty()
-            && self.peers.member()?.reach(applied_indexes.clone()).await.is_err()
-        {
+        if applied_indexes.is_empty() {
+            return Ok(());
+        }
+        let (member, lease, mut last_failure) = (self.peers.member()?, self.peers.lease()?, None);
+        loop {
+            match select(member.reach(applied_indexes.clone()), pin!(lease.ended())).await {
+                Either::Left((Ok(_), _)) => return Ok(()),
+                Either::Left((Err(_), _)) => {}
+                // The loop may hang, and never answer.
+                Either::Right(_) => return Err(Error::LeadershipLost),
+            }
+            let lacking = |(range, wanted): &(RangeId, ApplyState)| {
+                wanted.applied.saturating_sub(member.apply_state(*range).unwrap_or_default().applied)
+            };
+            let failure = (lease.term(), applied_indexes.iter().map(lacking).sum::<u64>());
+            if last_failure.replace(failure) == Some(failure) {
+                gateway::give_up(self, "committed entries do not reach it");
+            }
             self.await_leader().await?;
         }
-        Ok(())
     }
 
     /// The newest version of a key, from its leader. `None`: look again who that is.

@@ -18,7 +18,7 @@ use cluster::proto::txn::request::Kind;
 use cluster::proto::txn::{self as proto, CatchUp, Recall, Resolve};
 use cluster::{Descriptor, NodeId, ProposeError};
 
-use futures::future::{Either, pending, select, try_join_all};
+use futures::future::{Either, select, try_join_all};
 use futures::{StreamExt, TryStreamExt};
 use parking_lot::Mutex;
 use storage::Ts;
@@ -44,6 +44,9 @@ const DRAIN_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The same before a move, which is refused after that. A commit may wait for a recall that is queued behind the move.
 const MOVE_DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// A gateway that has not given a range back after so long loses its epoch. One that notices why gives up sooner.
+const SURRENDER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A gateway that needs longer to catch up in a range does not get it.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
@@ -294,17 +297,16 @@ async fn await_replica(db: &TxnDb, range: RangeId, gateway: &Peer) -> Result<()>
 /// The range is claimed. If it is unavailable, it may open only after this has returned.
 async fn recall(db: &Arc<TxnDb>, range: RangeId) -> Result<()> {
     let Lead::At(peer) = db.peers.routing.of_range(range) else { return Ok(()) };
-    let known = descriptor(db, range);
+    let (node, known) = (db.peers.leader_node()?, descriptor(db, range));
     let reply = pin!(peer.call::<()>(Kind::Recall(Recall { range: range.0 })));
-    let is_surrendered =
-        matches!(select(reply, Box::pin(cannot_drain(db, range))).await, Either::Left((Ok(()), _)));
+    let is_overdue = Box::pin(cannot_drain(db, range, node.scale(SURRENDER_TIMEOUT)));
+    let is_surrendered = matches!(select(reply, is_overdue).await, Either::Left((Ok(()), _)));
     if !is_surrendered {
         peer.channel.close();
         if let Some(epoch) = db.epoch_of(peer.epoch) {
             epoch.reaches(Phase::Expired).await;
         }
     }
-    let node = db.peers.leader_node()?;
     let (reclaimed, ()) = futures::join!(node.reclaim(range), assign::to_meta_leader(db, &known));
     reclaimed.map_err(loop_error)?;
     // Until now, parts may have been applied that the gateway has not relayed.
@@ -347,11 +349,13 @@ async fn open(db: &Arc<TxnDb>, known: &Descriptor) -> Result<()> {
     Ok(())
 }
 
-/// Returns when a range is unavailable and its gateway has had the time to give it back. A commit of that gateway then waits for
-/// the range, and only the end of its epoch ends it.
-async fn cannot_drain(db: &TxnDb, range: RangeId) {
-    drop(db.unless_unavailable(&|ranges| ranges.get(&range).copied(), pending::<()>()).await);
-    db.backend.pause(DRAIN_TIMEOUT).await;
+/// Returns after the timeout, or when a range is unavailable and its gateway has had the time to give it back. A commit of that gateway
+/// then waits for the range, and only the end of its epoch ends it.
+async fn cannot_drain(db: &TxnDb, range: RangeId, timeout: Duration) {
+    if db.unless_unavailable(&|ranges| ranges.get(&range).copied(), db.backend.pause(timeout)).await.is_err()
+    {
+        db.backend.pause(DRAIN_TIMEOUT).await;
+    }
 }
 
 /// The range is claimed, and has no gateway. Nothing happens unless the node is a voter and takes it.

@@ -1,4 +1,6 @@
-//! The meta leader dies, and the transactions of the other nodes go on.
+//! The meta leader dies, and the transactions of the other nodes go on. They also outlast `sick_nodes`.
+
+mod sick_nodes;
 
 use std::pin::pin;
 use std::time::Duration;

@@ -163,8 +163,7 @@ async fn lead(
 async fn follow(node: &Arc<Node>, services: &Services) {
     let mut epoch: Option<Offered> = None;
     loop {
-        let may_join =
-            !services.has_no_gateways.load(Relaxed) && node.is_caught_up() && !node.has_full_disk();
+        let may_join = !services.has_no_gateways.load(Relaxed) && node.can_be_gateway();
         let leader = match node.leaseholder().borrow().clone() {
             Leaseholder::At(leader, term) if epoch.is_some() || may_join => Some((leader, term)),
             Leaseholder::Here(lease) if epoch.is_some() => Some((node.id(), lease.term())),
