@@ -7,8 +7,12 @@
 //! So what handlers do before their first wait, and what their guards undo, happens in the order in which the caller sent it.
 //! A cancel therefore waits for a poll that is under way; a handler whose polls may take long goes through [`Channel::offload`].
 //!
+//! A call has no timeout, since it may wait for a user's lock. It ends with its channel, which the layers above close when the other
+//! node is silent or cannot apply. A statement that is cancelled drops its call, or stops `blocking` on it.
+//!
 //! One lock, never held while a handler runs or is dropped.
 
+mod blocking;
 mod running;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -25,8 +29,9 @@ use tokio::sync::{oneshot, watch};
 use crate::NodeId;
 use crate::proto::rpc::Kind;
 pub use crate::proto::rpc::{Envelope, Service};
+pub use blocking::{Interrupted, block_in_place, block_on, interrupt_waits_when};
+pub(crate) use blocking::{is_interrupted, wait_for_node};
 use running::Running;
-pub use running::{block_in_place, block_on};
 
 /// The call number of a request that wants no response.
 const ONE_WAY: u64 = 0;
@@ -273,13 +278,6 @@ pub struct Call {
     /// `None` when there is nothing to cancel.
     number: Option<u64>,
     response: oneshot::Receiver<Bytes>,
-}
-
-impl Call {
-    /// Blocks the thread for a round trip: for rare callers that cannot await. The handler must not depend on that thread.
-    pub fn wait(self) -> Result<Bytes, Closed> {
-        block_on(self)
-    }
 }
 
 impl Future for Call {

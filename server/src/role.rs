@@ -119,6 +119,7 @@ impl Role {
         configured: Configured,
         saga_targets: SagaTargets,
     ) -> Arc<Role> {
+        sql::shared::peers::interrupt_waits();
         Arc::new_cyclic(|role| Role {
             tasks: node.net.clone().map(|net| {
                 TaskService::new(Box::new(tasks::Host {

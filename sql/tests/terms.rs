@@ -1,11 +1,11 @@
 //! The SQL layer ends with a term of the lease, and another one begins in the same process.
 
 use crate::support::{Client, comes, options, sessions, store, store_with};
+use cluster::rpc::block_on;
 use futures::future::BoxFuture;
 use sql::node::SqlNode;
 use sql::saga::call::{CallError, HttpClient, Request, Response};
 use sql::shared::commit_mark::{SID, XID_STARTS};
-use sql::shared::peers::block_on;
 use sql::shared::{Sessions, SingleNode};
 use std::sync::Arc;
 use std::time::Duration;

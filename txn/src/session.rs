@@ -169,8 +169,8 @@ impl LockSession {
                     mode.into(),
                     WaitPolicy::Skip,
                 ));
-                // After an error the epoch is over, and no answer reaches the client.
-                matches!(acquired, Ok(Some(_)))
+                // After an error the epoch is over, or the statement is cancelled, and no answer reaches the client.
+                matches!(acquired, Ok(Ok(Some(_))))
             }
             false => self.db.try_acquire(self.id, object, &key, mode.into()).is_some(),
         };

@@ -127,7 +127,7 @@ impl Transport for Net {
 
     fn wait(&self, time: Duration) -> bool {
         std::thread::sleep(time);
-        !self.stops.lock().is_empty()
+        !self.stops.lock().is_empty() && !crate::rpc::is_interrupted()
     }
 }
 

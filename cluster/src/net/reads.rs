@@ -60,7 +60,7 @@ impl Net {
                 result => result,
             }
         });
-        let result = crate::rpc::block_on(exchange).ok()?;
+        let result = crate::rpc::wait_for_node(exchange).ok()?.ok()?;
         result.inspect_err(|error| tracing::debug!(node = node.0, %error, "a remote read has failed")).ok()
     }
 

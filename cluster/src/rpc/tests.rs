@@ -107,7 +107,19 @@ async fn closing_fails_calls_and_drops_handlers() {
     assert_eq!(*echo.0.lock(), ["start 1", "start 3", "end 1", "end 3"]);
     caller.receive(Envelope { kind: 99, ..Envelope::default() });
     assert_eq!(call.await, Err(Closed));
-    assert_eq!(caller.call(Service::Txn, &Open { term: 2 }).wait(), Err(Closed));
+    assert_eq!(block_on(caller.call(Service::Txn, &Open { term: 2 })), Err(Closed));
+}
+
+#[test]
+fn a_blocked_call_is_cancelled_with_its_statement_unless_it_is_answered_at_once() {
+    interrupt_waits_when(|| std::thread::current().name() == Some("cancelled"));
+    let (caller, calls) = end();
+    let statement = move || {
+        assert_eq!(block_in_place(std::future::ready(1)), Ok(1));
+        assert_eq!(block_in_place(caller.call(Service::Txn, &Open { term: 1 })), Err(Interrupted));
+    };
+    std::thread::Builder::new().name("cancelled".into()).spawn(statement).unwrap().join().unwrap();
+    assert_eq!(Vec::from_iter(calls.0.lock().iter().map(Envelope::kind)), [Kind::Request, Kind::Cancel]);
 }
 
 /// After its first wait, blocks its thread between two meetings with the test. Then it waits for ever.

@@ -1,4 +1,4 @@
-//! Session migration: no response leaves without a valid lease, and when the lease ends the session migrates if it is idle.
+//! Session migration: no result leaves without a valid lease, and when the lease ends the session migrates if it is idle.
 //! It also migrates to its data (`placement`) and from a gateway that retires, but only if its client cannot notice.
 //!
 //! A session is *idle* from a ReadyForQuery outside a transaction to the client's next message. A relay is notified each time,
@@ -6,7 +6,7 @@
 
 use super::client_connection::{FINAL_MESSAGE_TIMEOUT, leadership_lost};
 use super::placement::CommitLeaders;
-use super::tunnel::{ControlMessage, Handshake, put_control, session_state_json};
+use super::tunnel::{CONTROL, ControlMessage, Handshake, put_control, session_state_json};
 use crate::pgwire::auth::{flush, reject};
 use crate::pgwire::connection::Connection;
 use crate::pgwire::kind;
@@ -14,6 +14,7 @@ use crate::pgwire::socket::Socket;
 use crate::role::LeaseStart;
 use cluster::NodeId;
 use cluster::proto::proxy::{Empty, SessionState};
+use sql::SqlState;
 use sql::cancel::CancelReason;
 use sql::shared::{Phase, SessionHandle};
 use std::io;
@@ -225,6 +226,7 @@ pub(crate) async fn send_response(
 ) -> io::Result<()> {
     let aborted = |why| Err(io::Error::new(io::ErrorKind::ConnectionAborted, why));
     if let Some(lease) = socket.lease.as_ref().filter(|lease| needs_lease && !lease.is_valid())
+        && !only_reports_cancel(out)
         && !Box::pin(lease.confirmed()).await
     {
         Box::pin(last_word(socket, out, session)).await?;
@@ -233,5 +235,47 @@ pub(crate) async fn send_response(
     match session.or_terminated(pin!(flush(socket, out))).await {
         Some(sent) => sent,
         None => aborted("terminated while the client read nothing"),
+    }
+}
+
+/// Whether some messages report a cancelled statement, and no result. That holds whichever node leads by now, so the client need not
+/// wait for the failover that it has asked not to wait for.
+#[cold]
+fn only_reports_cancel(mut messages: &[u8]) -> bool {
+    let is_cancel =
+        |field: &[u8]| field.strip_prefix(b"C") == Some(SqlState::QUERY_CANCELED.code().as_bytes());
+    let mut has_cancel = false;
+    while let Some((&[kind, a, b, c, d], rest)) = messages.split_first_chunk() {
+        let length = (u32::from_be_bytes([a, b, c, d]) as usize).saturating_sub(4);
+        let Some((body, rest)) = rest.split_at_checked(length) else { return false };
+        match kind {
+            kind::ERROR_RESPONSE if body.split(|byte| *byte == 0).any(is_cancel) => has_cancel = true,
+            kind::PARSE_COMPLETE | kind::BIND_COMPLETE | kind::READY_FOR_QUERY | CONTROL => {}
+            kind::PARAMETER_DESCRIPTION | kind::ROW_DESCRIPTION | kind::NO_DATA => {}
+            _ => return false,
+        }
+        messages = rest;
+    }
+    has_cancel
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cancel_needs_no_lease_unless_it_comes_with_a_result() {
+        let [columns, row, tag, ready]: [&[u8]; 4] =
+            [b"T\0\0\0\x06\0\0", b"D\0\0\0\x06\0\0", b"C\0\0\0\x0bCOMMIT\0", b"Z\0\0\0\x05I"];
+        let [cancel, duplicate]: [&[u8]; 2] = [b"E\0\0\0\x0cC57014\0\0", b"E\0\0\0\x0cC23505\0\0"];
+        assert!(only_reports_cancel(&[columns, cancel, ready].concat()));
+        for others in [
+            [columns, row, cancel],
+            [tag, cancel, ready],
+            [duplicate, ready, cancel],
+            [columns, ready, ready],
+        ] {
+            assert!(!only_reports_cancel(&others.concat()));
+        }
     }
 }

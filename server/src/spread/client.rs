@@ -3,10 +3,9 @@
 use crate::role::LeaseStart;
 use cluster::proto::server::request::Kind;
 use cluster::proto::server::{self as proto, Empty, Outcome, Request, Resumable, Status};
-use cluster::rpc::{Closed, Service};
+use cluster::rpc::{Closed, Service, block_in_place};
 use cluster::{NodeId, Route, SpanSet};
 use futures::FutureExt;
-use sql::shared::peers::block_on;
 use sql::shared::{NodeRole, NodeRow};
 use sql::{SqlError, SqlState};
 use std::sync::Arc;
@@ -47,9 +46,9 @@ impl MetaLeaderClient {
         revoked.now_or_never();
     }
 
-    /// Blocks for a round trip. Empty after a failure: no rows of an epoch that is over reach a client.
+    /// Blocks for a round trip. It is empty after a failure: no rows reach the client of an epoch that is over, or of a cancelled statement.
     pub(crate) fn status(&self) -> Status {
-        block_on(self.call(Kind::Status(Empty {}))).unwrap_or_default()
+        block_in_place(self.call(Kind::Status(Empty {}))).ok().and_then(Result::ok).unwrap_or_default()
     }
 
     /// Blocks for a round trip.

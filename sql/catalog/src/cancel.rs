@@ -134,6 +134,11 @@ impl CancelToken {
         *self.0.next_transaction.lock()
     }
 
+    /// Whether the statement has been asked to stop, even if that is deferred.
+    pub fn is_requested(&self) -> bool {
+        !matches!(self.0.reason.load(Ordering::Relaxed), RUNNING | IDLE)
+    }
+
     pub fn is_held_off(&self) -> bool {
         self.0.held.load(Ordering::Acquire) > 0
     }

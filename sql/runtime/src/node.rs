@@ -1,6 +1,6 @@
 //! The state that the statements of a node share: the store, the catalog, what is `shared`, caches and `resources`.
 //!
-//! - `bootstrap`: a new directory's objects. `temporary`: what sessions left behind.
+//! - `bootstrap`: a new directory's objects. `temporary`: what sessions left behind. `commit_wait`: how long a session waits for its commit.
 //! - `collector`: garbage collection. `balance`: memory between store and queries. `split`: where ranges split.
 //! - `sagas`: signals and counts of sagas. `plans`: the statements that sessions share. `session_memory`: what sessions hold.
 //! - `followers`: streams to the nodes that run queries for this one. `columnar`: copies that want work.
@@ -10,6 +10,7 @@ mod balance;
 mod bootstrap;
 mod collector;
 mod columnar;
+mod commit_wait;
 mod followers;
 mod placement;
 mod plans;

@@ -10,6 +10,7 @@ use sql_state::shared::Notification;
 use sql_syntax::words::Ending;
 use sql_types::{Result, SqlError, SqlState};
 use std::collections::BTreeSet;
+use std::pin::pin;
 
 /// COMMIT or ROLLBACK in a body: the transaction ends, and the next one begins.
 pub(crate) async fn end_transaction(cx: &mut ExecContext<'_>, ending: Ending) -> Result<()> {
@@ -29,6 +30,8 @@ pub(crate) async fn end_transaction(cx: &mut ExecContext<'_>, ending: Ending) ->
         if cx.info.temporary_schema(cx.txn.catalog().snapshot()).is_some() {
             sql_ddl::ddl::at_commit(cx).await?;
         }
+        // A cancel may have cut short a function's wait for another node.
+        cx.cancel.check()?;
     }
     cx.info.objects.close_since(0);
     let effects = cx.info.effects.end_transaction(ending);
@@ -39,11 +42,13 @@ pub(crate) async fn end_transaction(cx: &mut ExecContext<'_>, ending: Ending) ->
             let _held_off = cx.cancel.hold_off();
             let (info, sagas) = (cx.info.clone(), cx.node.sagas.clone());
             ended.notify_intent = info.sessions.intend_notify(info.database.0, notified_channels(&effects));
-            ended.commit_then(cx.node, move || announce(effects, &info, &sagas)).await?;
-            if cx.node.peers.all().is_some()
-                && let Some(session) = cx.info.sessions.find(cx.info.pid)
-            {
-                session.await_delivery().await;
+            let commit = pin!(ended.commit_then(cx.node, move || announce(effects, &info, &sagas)));
+            match cx.info.sessions.find(cx.info.pid) {
+                Some(session) => {
+                    cx.node.await_commit(&session, None, commit).await?;
+                    session.await_delivery().await;
+                }
+                None => commit.await?,
             }
             // The next transaction began before the commit, and has to see what that has defined.
             if let Some(catalog) = cx.node.catalog.snapshot(cx.info.database) {

@@ -3,7 +3,7 @@
 use super::deferred::Deferred;
 use super::lifecycle::Session;
 use super::run;
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, OptionFuture, join};
 use sql_exec::write::check_waiting;
 use sql_runtime::access::Cursor;
 use sql_runtime::node::Sagas;
@@ -12,7 +12,12 @@ use sql_state::shared::session_registry::NotifyIntent;
 use sql_state::shared::stats::DatabaseCount;
 use sql_state::shared::{Notification, Phase, SessionHandle, Sessions};
 use sql_types::Result;
+use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
+
+/// How long a session that has been cancelled still waits for other nodes to release its locks. A healthy node needs far less.
+const CANCELLED_PEER_WAIT: Duration = Duration::from_millis(250);
 
 /// LISTEN, NOTIFY and the like of a transaction: they belong to its commit.
 struct Announcements {
@@ -102,12 +107,20 @@ impl Session {
                 || self.locks().table().is_ok_and(|locks| locks.has_pending_unlocks()))
     }
 
+    /// After a cancel they may arrive later.
     pub(super) fn await_peers(&self) -> BoxFuture<'static, ()> {
         let (session, locks) = (self.entry.handle.clone(), self.locks().clone());
+        let sender = session.clone();
+        let mut arrived = Box::pin(async move {
+            let unlocked = OptionFuture::from(locks.table().ok().map(|table| table.await_unlocks()));
+            join(sender.await_delivery(), unlocked).await;
+        });
         Box::pin(async move {
-            session.await_delivery().await;
-            if let Ok(locks) = locks.table() {
-                locks.await_unlocks().await;
+            if session.or_interrupt(arrived.as_mut()).await.is_err()
+                && tokio::time::timeout(CANCELLED_PEER_WAIT, arrived.as_mut()).await.is_err()
+            {
+                // Dropping the requests would cancel them.
+                tokio::spawn(arrived);
             }
         })
     }
@@ -156,11 +169,13 @@ impl Session {
             then()
         };
         match self.txn.handle.take() {
-            // Not interruptible: once proposed, a commit's outcome has to be waited for.
             Some(handle) => {
                 self.entry.handle.place.begin_commit();
                 let _shown = self.entry.handle.show_wait(WaitEvent::Commit);
-                handle.commit_then(&self.node, then).await
+                let limit = self.settings.live().statement_timeout;
+                self.node
+                    .await_commit(&self.entry.handle, limit, pin!(handle.commit_then(&self.node, then)))
+                    .await
             }
             None => Ok(then()),
         }

@@ -223,7 +223,8 @@ impl Session {
             return None;
         }
         portal.state = PortalState::Done;
-        Some(progress.map(Step::from))
+        // A cancel may have cut short a function's wait for another node.
+        Some(progress.and_then(|progress| self.entry.handle.cancel.check().map(|()| progress.into())))
     }
 
     /// Runs a portal until it is done, `max_rows` rows went out, or the sink is full.
@@ -383,6 +384,7 @@ impl Session {
         let session = &self.entry.handle;
         let mut cx = dispatch::context(&self.node, handle, &info, &session.cancel, &mut self.notices);
         let done = session.or_interrupt(pin!(work(&mut cx))).await??;
+        session.cancel.check()?;
         info.effects.take_notices(&mut self.notices);
         info.effects.take().into_iter().try_for_each(|effect| self.apply(effect))?;
         self.adopt_objects();

@@ -25,6 +25,7 @@ use sql_syntax::alone::may_end;
 use sql_types::types::Datum;
 use sql_types::{Result, SqlError, SqlState};
 use std::io;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -326,7 +327,7 @@ impl Session {
                 if !has_waited {
                     self.node.catalog.await_newer(seen).await;
                 }
-                self.node.refresh().await?;
+                self.entry.handle.or_interrupt(pin!(self.node.refresh())).await??;
                 self.start_query()?;
             }
             Err(SqlError::schema_changed())

@@ -5,6 +5,7 @@ use futures::future::BoxFuture;
 use sql_catalog::txn_error;
 use sql_runtime::access::Progress;
 use sql_types::{Result, SqlState};
+use std::pin::pin;
 
 /// Statements after which a transaction's reads are checked, from its first write on. A check can cost as much as the
 /// validation at commit, so one after every statement would take quadratic time.
@@ -31,7 +32,8 @@ impl Session {
                 _ => return Ok(()),
             }
             let Some(handle) = &mut self.txn.handle else { return Ok(()) };
-            handle.open(&self.node).check_reads().await.map_err(txn_error)
+            let checked = pin!(handle.open(&self.node).check_reads());
+            self.entry.handle.or_interrupt(checked).await?.map_err(txn_error)
         })
     }
 }

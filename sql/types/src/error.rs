@@ -244,6 +244,12 @@ impl std::error::Error for SqlError {}
 
 impl From<storage::Error> for SqlError {
     fn from(error: storage::Error) -> SqlError {
+        // A read stops waiting for other nodes when its statement is cancelled.
+        if matches!(error, storage::Error::Unavailable { .. })
+            && let Some(cancellation) = crate::interrupt::cancellation()
+        {
+            return cancellation;
+        }
         let code = match &error {
             storage::Error::DiskFull { .. } => SqlState::DISK_FULL,
             storage::Error::Corruption { .. } | storage::Error::Malformed { .. } => SqlState::DATA_CORRUPTED,

@@ -5,7 +5,7 @@
 //!
 //! The error must reach the client. Code that turns errors into results, such as the check of a literal, uses `memory::check`.
 
-use crate::{Result, SqlError};
+use crate::{Result, SqlError, SqlState};
 use std::cell::Cell;
 
 /// This many steps take some microseconds, against which the cost of asking is small.
@@ -30,6 +30,11 @@ fn check_now() -> Result<()> {
         Ok(error) => *error,
         Err(other) => SqlError::internal(other.to_string()),
     })
+}
+
+/// The error of a statement that has been cancelled or has timed out. Unlike a lack of memory, that lasts until the statement ends.
+pub fn cancellation() -> Option<SqlError> {
+    check_now().err().filter(|error| error.code() != SqlState::OUT_OF_MEMORY)
 }
 
 /// As `Iterator::any`, for a test that takes up to `steps`.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use cluster::proto::txn::request::Kind;
 use cluster::proto::txn::{Hold, LockReport, ReportLocks, WaitEdge};
-use cluster::rpc::block_in_place;
+use cluster::rpc::{Interrupted, block_in_place};
 use futures::future::join_all;
 
 use super::locks::{hold, holds_where};
@@ -51,18 +51,18 @@ fn own(db: &TxnDb, request: ReportLocks) -> LockReport {
 
 impl TxnDb {
     /// Blocks for a round trip. A gateway whose epoch has ended reports its own locks, but cannot send them to a client any more.
-    fn cluster_report(&self, with_objects: bool) -> LockReport {
+    fn cluster_report(&self, with_objects: bool) -> Result<LockReport, Interrupted> {
         let request = ReportLocks { with_objects };
         match self.peers.is_gateway() {
             true => block_in_place(self.ask_meta_leader(|| Kind::ReportLocks(request)))
-                .unwrap_or_else(|_| own(self, request)),
+                .map(|report| report.unwrap_or_else(|_| own(self, request))),
             false => block_in_place(collect(self, request)),
         }
     }
 
-    /// As `LockTable::entries`. A lock counts as granted when it waits at no node.
+    /// As `LockTable::entries`. A lock counts as granted when it waits at no node. A statement that is cancelled gets none, and fails.
     pub(crate) fn cluster_locks(&self) -> Vec<LockEntry> {
-        let report = self.cluster_report(true);
+        let report = self.cluster_report(true).unwrap_or_default();
         let mut objects = BTreeMap::new();
         let held = report.held.iter().map(|hold| (hold, true));
         for (hold, granted) in held.chain(report.wanted.iter().map(|hold| (hold, false))) {
@@ -82,9 +82,9 @@ impl TxnDb {
         objects.into_values().chain(rows.into_values()).collect()
     }
 
-    /// As `LockTable::blockers_of`.
+    /// As `LockTable::blockers_of`. A statement that is cancelled gets none, and fails.
     pub(crate) fn cluster_blockers_of(&self, number: u64) -> Vec<u64> {
-        let edges = self.cluster_report(false).edges.into_iter();
+        let edges = self.cluster_report(false).unwrap_or_default().edges.into_iter();
         let of_session =
             edges.filter(|edge| edge.waiter.as_ref().is_some_and(|of| of.session == Some(number)));
         let mut numbers: Vec<u64> = of_session.map(|edge| edge.holder_session.unwrap_or(0)).collect();
@@ -93,11 +93,11 @@ impl TxnDb {
         numbers
     }
 
-    /// As `LockTable::is_held`.
+    /// As `LockTable::is_held`. A statement that is cancelled has to assume that it is.
     pub(crate) fn is_held_in_cluster(&self, key: &[u8], modes: Modes, but: TxnId) -> bool {
         let conflicts =
             |hold: &Hold| hold.key == key && hold.owner != but.0 && wire::modes(hold.modes).conflicts(modes);
-        self.cluster_report(true).held.iter().any(conflicts)
+        self.cluster_report(true).ok().is_none_or(|report| report.held.iter().any(conflicts))
     }
 }
 

@@ -149,6 +149,27 @@ async fn a_paused_gateway_commits_nothing_past_a_new_index() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_timeout_ends_a_wait_for_a_paused_node_before_that_counts_as_failed() {
+    let nodes = Nodes::three(&["--insecure", "--spread=always", "--election-timeout=2s"]).await;
+    let [leader, a, b] = nodes.parts().await;
+    let (waiter, sleeper) = (local_client(&nodes, a).await, local_client(&nodes, b).await);
+    value(&sleeper, "CREATE TEMP TABLE mine AS SELECT 7").await;
+    value(&waiter, "SET statement_timeout = 100").await;
+    nodes.running[&b].signal(libc::SIGSTOP);
+    for view in ["pg_stat_activity", "pg_locks"] {
+        assert_eq!(error(&waiter, &format!("SELECT count(*) FROM {view}")).await, "57014");
+    }
+    nodes.running[&b].signal(libc::SIGCONT);
+    assert_eq!(value(&sleeper, "TABLE mine").await, "7");
+
+    // The gateway's epoch has lapsed by then, and no other node can renew it.
+    value(&waiter, "SET statement_timeout = 2000").await;
+    [leader, b].iter().for_each(|node| nodes.running[node].signal(libc::SIGSTOP));
+    assert_eq!(error(&waiter, "SELECT count(*) FROM pg_stat_activity").await, "57014");
+    [leader, b].iter().for_each(|node| nodes.running[node].signal(libc::SIGCONT));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_cursor_keeps_its_rows_while_their_ranges_split_and_move() {
     let nodes = Nodes::three(ALWAYS).await;
     let [leader, a, b] = nodes.parts().await;

@@ -61,7 +61,7 @@ impl Session {
         let may_read = query.runs()?.footprint().is_none_or(|footprint| !footprint.reads.is_empty());
         if may_read && target.statement.as_ref().is_some_and(|statement| statement.as_of.is_some()) {
             // AS OF SYSTEM TIME must be the first query of its transaction.
-            self.node.refresh().await?;
+            self.entry.handle.or_interrupt(std::pin::pin!(self.node.refresh())).await??;
         } else if may_read {
             query = self.begin_plan(query, &[]).await?;
         }

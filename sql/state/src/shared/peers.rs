@@ -17,14 +17,24 @@ use futures::future::BoxFuture;
 use sql_catalog::catalog::{Change, SequenceDescriptor};
 use sql_catalog::statistics::{TableId, TableStatistics};
 use sql_syntax::words::Ending;
-use sql_types::{Oid, Result};
+use sql_types::{Oid, Result, SqlError, interrupt};
 use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use storage::Ts;
 use txn::Transaction;
 
-pub use cluster::rpc::block_in_place as block_on;
+/// Makes every wait that blocks on another node end when the statement of its thread is cancelled or times out.
+pub fn interrupt_waits() {
+    cluster::rpc::interrupt_waits_when(|| interrupt::cancellation().is_some());
+}
+
+/// Blocks until a request is answered, or the thread's statement is cancelled.
+pub fn block_on<T>(request: impl Future<Output = Result<T>>) -> Result<T> {
+    let cancelled =
+        || interrupt::cancellation().unwrap_or_else(|| SqlError::internal("a wait was interrupted"));
+    cluster::rpc::block_in_place(request).unwrap_or_else(|_| Err(cancelled()))
+}
 
 /// A request that has been sent.
 pub type Pending<T> = BoxFuture<'static, Result<T>>;

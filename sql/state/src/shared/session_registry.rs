@@ -125,7 +125,8 @@ impl SessionHandle {
         ));
     }
 
-    fn terminate_with(&self, error: SqlError) {
+    /// As `terminate`, with another error for the client.
+    pub fn terminate_with(&self, error: SqlError) {
         self.termination_error.get_or_init(|| error);
         self.terminate();
     }
