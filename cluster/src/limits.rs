@@ -124,6 +124,10 @@ pub const FORWARD_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a read or a proposal waits for a placed range that no node serves: above a failover.
 pub const UNAVAILABLE_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// A range that lacks a majority counts as unavailable sooner, because no election can help it. Until then its commits hold up the
+/// readers of their indexes in other ranges too.
+pub const LOST_MAJORITY_TIMEOUT: Duration = Duration::from_secs(2);
+
 /// How long a reader waits for this node's replica of a placed range, before it turns to another one.
 pub const REPLICA_WAIT: Duration = Duration::from_millis(250);
 

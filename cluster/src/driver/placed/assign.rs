@@ -21,7 +21,7 @@ use crate::driver::Driver;
 use crate::lease::nanos;
 use crate::limits::{
     ACCEPT_TIMEOUT, ASSIGNMENT_TIMEOUT, EARLY_SURVEY_INTERVAL, FORWARD_TIMEOUT, HEARTBEAT_INTERVAL,
-    RECALL_TIMEOUT, SURVEY_INTERVAL, UNAVAILABLE_TIMEOUT,
+    LOST_MAJORITY_TIMEOUT, RECALL_TIMEOUT, SURVEY_INTERVAL, UNAVAILABLE_TIMEOUT,
 };
 use crate::proto::placement::envelope::Kind;
 use crate::proto::placement::survey::Readiness;
@@ -361,8 +361,16 @@ impl<W> Driver<W> {
 
     /// A gateway goes on leading a range that has lost its majority, and the meta leader does not see its proposals wait.
     fn stalls_at_gateway(&self, range: RangeId, it: &Assignment<W>) -> bool {
-        it.assignee.is_gateway
-            && self.shared.ranges.get(range).is_some_and(|known| !self.has_live_majority(&known))
+        it.assignee.is_gateway && self.lacks_working_majority(range)
+    }
+
+    /// Whether half or more of a range's voters are silent or stalled.
+    fn lacks_working_majority(&self, range: RangeId) -> bool {
+        let Assignments { live, stalled, .. } = &self.placed.assignments;
+        self.shared.ranges.get(range).map(|known| known.voters()).is_some_and(|voters| {
+            let working = voters.iter().filter(|node| live.contains(*node) && !stalled.contains(*node));
+            working.count() <= voters.len() / 2
+        })
     }
 
     fn has_live_majority(&self, range: &Descriptor) -> bool {
@@ -374,6 +382,7 @@ impl<W> Driver<W> {
     fn track_outage(&mut self, range: RangeId, now: Duration) {
         let it = self.placed.assignments.ranges.get(&range);
         let is_served = it.is_some_and(|it| it.phase == Phase::Served && !self.stalls_at_gateway(range, it));
+        let is_lost = !is_served && self.lacks_working_majority(range);
         let Some(it) = self.placed.assignments.ranges.get_mut(&range) else { return };
         if is_served {
             if it.unserved_since.take().is_some() {
@@ -383,7 +392,8 @@ impl<W> Driver<W> {
         }
         self.placed.assignments.busy.insert(range);
         let since = *it.unserved_since.get_or_insert(now);
-        if since + self.shared.scale(UNAVAILABLE_TIMEOUT) + it.transfer_time() <= now {
+        let timeout = if is_lost { LOST_MAJORITY_TIMEOUT } else { UNAVAILABLE_TIMEOUT };
+        if since + self.shared.scale(timeout) + it.transfer_time() <= now {
             self.shared.progress.begin_outage(range);
             self.give_up_changes(range);
         }

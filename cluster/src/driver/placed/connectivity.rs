@@ -4,8 +4,8 @@
 //! range's majority, its surveys therefore ask the voters of the meta group to probe all members. It hands over to one that has been
 //! connected to the majorities of more ranges for [`BETTER_CONNECTED_FOR`].
 //!
-//! The leader probes too, and counts for itself every node that answers either a heartbeat or a probe. So each handover raises the
-//! number of ranges that the leader counts, and the lease cannot return to a node while the links stay as they are.
+//! The leader probes too, and counts for itself every node that answers either a heartbeat or a probe. So a successor counts more
+//! ranges than the leader before it, and never hands the lease back while the links stay as they are.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

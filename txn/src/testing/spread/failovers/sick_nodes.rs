@@ -75,15 +75,15 @@ fn a_gateway_whose_disk_hangs_loses_its_ranges_and_locks_until_it_recovers() {
 }
 
 #[test]
-fn gateways_keep_their_epochs_when_all_disks_hang_together() {
+fn gateways_keep_their_epochs_while_all_disks_hang_together() {
     passes(seeds(6), |cluster| {
         let [leader, a, b] = cluster.spread();
         let epochs = [a, b].map(|node| cluster.service(node).lease);
         [leader, a, b].into_iter().for_each(|node| cluster.world.stall_disk(node, 4 * SECOND));
-        let deadline = cluster.world.now + 4 * SECOND + PROGRESS;
-        write_by(cluster, deadline, leader, &one_key_a_range());
-        cluster.await_gateways();
+        let (healed, keys) = (cluster.world.now + 4 * SECOND, one_key_a_range());
+        assert!(!try_write(cluster, healed - 100 * MS, leader, &keys[0]));
         assert!(epochs.iter().all(|epoch| !epoch.is_over()));
+        write_by(cluster, healed + PROGRESS, leader, &keys);
     });
 }
 
