@@ -170,6 +170,26 @@ async fn a_timeout_ends_a_wait_for_a_paused_node_before_that_counts_as_failed() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_timeout_ends_a_read_and_a_commit_that_wait_for_an_unavailable_range() {
+    let mut nodes = Nodes::new(&["--insecure", "--spread=off"]);
+    (1..=3).for_each(|id| nodes.start_with(id, &[&format!("--locality=region=r{id}")]));
+    nodes.have_voters(&[1, 2, 3]).await;
+    let [leader, _, holder] = nodes.parts().await;
+    let (writer, reader) = (local_client(&nodes, leader).await, local_client(&nodes, leader).await);
+    value(&writer, &format!("CREATE TABLESPACE far WITH (regions = 'r{holder}', replicas = 1)")).await;
+    value(&writer, "CREATE TABLE t (k int PRIMARY KEY) TABLESPACE far").await;
+    let replicas = "SELECT string_agg(DISTINCT (voters || learners)::text || state, ',') FROM pg_ranges
+        WHERE 't' = ANY (tables::text[])";
+    becomes(&reader, replicas, format!("{{{holder}}}ok")).await;
+    value(&writer, "BEGIN; INSERT INTO t VALUES (1); SET statement_timeout = 500").await;
+    value(&reader, "SET statement_timeout = 500").await;
+    nodes.running[&holder].signal(libc::SIGSTOP);
+    let errors = tokio::join!(error(&reader, ROWS), error(&writer, "COMMIT"));
+    assert_eq!(errors, ("57014".into(), "40003".into()));
+    nodes.running[&holder].signal(libc::SIGCONT);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_cursor_keeps_its_rows_while_their_ranges_split_and_move() {
     let nodes = Nodes::three(ALWAYS).await;
     let [leader, a, b] = nodes.parts().await;
