@@ -20,11 +20,13 @@ pub mod hybrid;
 pub mod lsm;
 pub mod mem;
 mod read_mode;
+mod safe_point;
 
 pub use any::{AnyEngine, AnyIter, AnySnapshot, DynSnapshot};
 pub use batch::{BatchReader, Op, WriteBatch};
 pub use hybrid::{btree_span, is_in_btree, reaches_btree};
 pub use read_mode::ReadMode;
+pub use safe_point::SafePoint;
 
 use crate::{Result, Ts};
 
@@ -132,10 +134,10 @@ pub trait Engine: Send + Sync + 'static {
     /// From now on versions that no reader at or above `safe_point` can see may go, when the engine rewrites its files. A
     /// tombstone goes only together with all older versions of its key: by the log (`Op::Purge`), or in an engine that has them
     /// side by side.
-    fn set_gc_safe_point(&self, safe_point: Ts);
+    fn set_gc_safe_point(&self, safe_point: impl Into<SafePoint>);
     /// The same for the keys of `is_in_btree`, in an engine that keeps them apart. Their tombstones go too, so no version at or
-    /// below `safe_point` may be still to come.
-    fn set_btree_safe_point(&self, _safe_point: Ts) {}
+    /// below `safe_point` may be still to come, except where it is exempt.
+    fn set_btree_safe_point(&self, _safe_point: SafePoint) {}
     /// Gives back the disk space of a span that a batch has removed: at once where files hold nothing else, otherwise
     /// when it is worth rewriting what lies beside it. Snapshots from before that batch keep their rows, and delay this.
     fn reclaim(&self, space: Space, span: &Span) -> Result<()>;

@@ -9,7 +9,8 @@ use super::hybrid::{HybridEngine, HybridIter, HybridSnapshot};
 use super::lsm::{LsmEngine, LsmIter, LsmSnapshot};
 use super::mem::{MemEngine, MemIter, MemSnapshot};
 use super::{
-    ApplyState, Collected, Engine, Fill, Iter, RangeId, ReadMode, Snapshot, Space, Span, Value, WriteBatch,
+    ApplyState, Collected, Engine, Fill, Iter, RangeId, ReadMode, SafePoint, Snapshot, Space, Span, Value,
+    WriteBatch,
 };
 use crate::{Result, Ts};
 
@@ -132,11 +133,11 @@ impl Engine for AnyEngine {
         each!(self, engine => engine.compacted_with(span))
     }
 
-    fn set_gc_safe_point(&self, safe_point: Ts) {
+    fn set_gc_safe_point(&self, safe_point: impl Into<SafePoint>) {
         each!(self, engine => engine.set_gc_safe_point(safe_point))
     }
 
-    fn set_btree_safe_point(&self, safe_point: Ts) {
+    fn set_btree_safe_point(&self, safe_point: SafePoint) {
         each!(self, engine => engine.set_btree_safe_point(safe_point))
     }
 

@@ -34,12 +34,12 @@ mod superblocks;
 
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock};
 
-use super::{ApplyState, Collected, Engine, Fill, RangeId, ReadMode, Space, Span, WriteBatch};
+use super::{ApplyState, Collected, Engine, Fill, RangeId, ReadMode, SafePoint, Space, Span, WriteBatch};
 use crate::vfs::Vfs;
 use crate::{Error, Result, Ts};
 use builder::{SLICE_BYTES, TreeBuilder};
@@ -108,7 +108,7 @@ pub struct BtreeEngine {
     durable: Mutex<Durable>,
     staged: StagedFiles,
     dirty_bytes: u64,
-    safe_point: AtomicU64,
+    safe_point: Mutex<SafePoint>,
     /// A span has been reclaimed, and the durable tree may still have its pages.
     is_reclaiming: AtomicBool,
     collected: Mutex<Collected>,
@@ -128,7 +128,7 @@ impl BtreeEngine {
             staged: StagedFiles::open(vfs, dir)?,
             dirty_bytes: options.dirty_bytes as u64,
             is_reclaiming: AtomicBool::new(false),
-            safe_point: AtomicU64::new(Ts::ZERO.0),
+            safe_point: Mutex::default(),
             collected: Mutex::default(),
             pages,
         })
@@ -199,8 +199,8 @@ impl BtreeEngine {
         Ok(result)
     }
 
-    fn safe_point(&self) -> Option<Ts> {
-        Some(Ts(self.safe_point.load(Ordering::Relaxed))).filter(|ts| *ts > Ts::ZERO)
+    fn safe_point(&self) -> Option<SafePoint> {
+        Some(self.safe_point.lock().clone()).filter(|safe_point| safe_point.ts > Ts::ZERO)
     }
 
     /// Writes the trees as they are now, and their manifest.
@@ -290,8 +290,8 @@ impl Engine for BtreeEngine {
         Ok(end.saturating_sub(tree.bytes_before(&span.lo)?))
     }
 
-    fn set_gc_safe_point(&self, safe_point: Ts) {
-        self.safe_point.fetch_max(safe_point.0, Ordering::Relaxed);
+    fn set_gc_safe_point(&self, safe_point: impl Into<SafePoint>) {
+        self.safe_point.lock().raise(safe_point.into());
     }
 
     /// The batch has retired the pages already. They are free after the checkpoint that follows it, which may be still to come.

@@ -29,10 +29,11 @@ use parking_lot::{Mutex, RwLock};
 use super::btree::{BtreeEngine, BtreeOptions};
 use super::lsm::{Copies, LsmEngine, LsmOptions};
 use super::{
-    ApplyState, Collected, Engine, Fill, Op, RangeId, ReadMode, Snapshot as _, Space, Span, WriteBatch,
+    ApplyState, Collected, Engine, Fill, Op, RangeId, ReadMode, SafePoint, Snapshot as _, Space, Span,
+    WriteBatch,
 };
 use crate::vfs::RealVfs;
-use crate::{Error, Result, Ts};
+use crate::{Error, Result};
 pub use read::{HybridIter, HybridSnapshot};
 use route::Store;
 pub use route::{btree_span, is_in_btree, reaches_btree};
@@ -302,11 +303,11 @@ impl Engine for HybridEngine {
     }
 
     /// Not for the tree, which would drop tombstones too.
-    fn set_gc_safe_point(&self, safe_point: Ts) {
+    fn set_gc_safe_point(&self, safe_point: impl Into<SafePoint>) {
         self.lsm.set_gc_safe_point(safe_point);
     }
 
-    fn set_btree_safe_point(&self, safe_point: Ts) {
+    fn set_btree_safe_point(&self, safe_point: SafePoint) {
         self.btree.set_gc_safe_point(safe_point);
     }
 

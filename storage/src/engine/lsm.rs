@@ -39,8 +39,10 @@ use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard, RwLock};
 
-use super::{ApplyState, Collected, Engine, Fill, Op, RangeId, ReadMode, Snapshot, Space, Span, WriteBatch};
-use crate::{Error, Result, Ts};
+use super::{
+    ApplyState, Collected, Engine, Fill, Op, RangeId, ReadMode, SafePoint, Snapshot, Space, Span, WriteBatch,
+};
+use crate::{Error, Result};
 use copies::Directory;
 pub use copies::{Copies, CopyTotals, Delta, Segment, SegmentBuilder, Settled};
 use gc::Garbage;
@@ -263,8 +265,8 @@ impl Engine for LsmEngine {
         self.estimate(Space::Intent, span)
     }
 
-    fn set_gc_safe_point(&self, safe_point: Ts) {
-        self.garbage.raise_safe_point(safe_point);
+    fn set_gc_safe_point(&self, safe_point: impl Into<SafePoint>) {
+        self.garbage.raise_safe_point(safe_point.into());
     }
 
     fn compact(&self, span: &Span) -> Result<()> {

@@ -12,8 +12,8 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 
 use super::{
-    ApplyState, Collected, Direction, Engine, Fill, Iter, Op, RangeId, ReadMode, Snapshot, Sorted, Space,
-    Span, Value, WriteBatch,
+    ApplyState, Collected, Direction, Engine, Fill, Iter, Op, RangeId, ReadMode, SafePoint, Snapshot, Sorted,
+    Space, Span, Value, WriteBatch,
 };
 use crate::mvcc::{self, SUFFIX};
 use crate::{Error, Result, Ts};
@@ -32,7 +32,7 @@ struct MemState {
     durable: MemContents,
     /// Bytes applied since the last checkpoint.
     dirty: u64,
-    safe_point: Ts,
+    safe_point: SafePoint,
     collected: Collected,
     /// Staged files by name, as durable as files are.
     staged: BTreeMap<String, Vec<(Value, Value)>>,
@@ -45,7 +45,7 @@ struct MemState {
 impl MemState {
     /// Drops versions as an engine does that rewrites its files: what goes is durable, and so is what covers it.
     fn collect_garbage(&mut self) {
-        for (key, value) in self.durable.garbage(self.safe_point) {
+        for (key, value) in self.durable.garbage(&self.safe_point) {
             self.collected.versions += 1;
             self.collected.bytes += (key.len() + value.len()) as u64;
             for contents in [&mut self.durable, &mut self.live] {
@@ -108,7 +108,7 @@ impl MemEngine {
         state.live = state.durable.clone();
         state.loaded.clear();
         state.dirty = 0;
-        state.safe_point = Ts::ZERO;
+        state.safe_point = SafePoint::default();
     }
 }
 
@@ -188,9 +188,9 @@ impl Engine for MemEngine {
         self.approx_bytes(span)
     }
 
-    fn set_gc_safe_point(&self, safe_point: Ts) {
+    fn set_gc_safe_point(&self, safe_point: impl Into<SafePoint>) {
         let mut state = self.state.lock();
-        state.safe_point = state.safe_point.max(safe_point);
+        state.safe_point.raise(safe_point.into());
         state.collect_garbage();
     }
 
@@ -213,7 +213,7 @@ impl Engine for MemEngine {
 impl MemContents {
     /// The versions of table keys that have a newer version at or below the safe point. Tombstones are none, as in the engine
     /// on disk.
-    fn garbage(&self, safe_point: Ts) -> Vec<(Value, Value)> {
+    fn garbage(&self, safe_point: &SafePoint) -> Vec<(Value, Value)> {
         let data = &self.spaces[Space::Data as usize];
         let mut garbage = vec![];
         let mut retained: Option<&Value> = None;
@@ -223,7 +223,7 @@ impl MemContents {
                 let covered = retained.is_some_and(|retained| retained[..retained.len() - SUFFIX] == *user);
                 if covered {
                     garbage.push((key.clone(), value.clone()));
-                } else if ts <= safe_point {
+                } else if ts <= safe_point.ts && !safe_point.exempts(user) {
                     retained = Some(key);
                 }
             }

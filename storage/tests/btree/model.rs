@@ -144,6 +144,26 @@ fn a_marker_waits_for_the_versions_that_a_copy_brings_behind_it() {
 }
 
 #[test]
+fn older_garbage_that_is_exempt_does_not_keep_untouched_leaves_from_collection() {
+    let engine = open(&SimVfs::new(1), &SMALL).unwrap();
+    let write = |rows: std::ops::Range<u32>, ts| {
+        let mut batch = WriteBatch::new();
+        rows.for_each(|row| batch.put(Space::Data, &version_key(row, ts), &version(None)));
+        apply(&engine, &batch).unwrap();
+    };
+    write(0..100, 1);
+    write(100..200, 2);
+    let border = version_key(100, u64::MAX);
+    let exempt =
+        [storage::engine::Span { lo: vec![], hi: storage::mvcc::split(&border).unwrap().0.to_vec() }];
+    engine.set_gc_safe_point(storage::engine::SafePoint { ts: Ts(5), exempt: exempt.into() });
+    (0..100).for_each(|_| write(250..251, 9));
+    let left = Model::of(&engine.snapshot()).unwrap();
+    let (kept, others): (Vec<_>, Vec<_>) = left.spaces[0].keys().partition(|key| **key < border);
+    assert!(kept.len() == 100 && others.len() < 50, "{} and {}", kept.len(), others.len());
+}
+
+#[test]
 fn who_must_not_wait_reads_no_page() {
     let (vfs, mut batch) = (SimVfs::new(1), WriteBatch::new());
     let options = BtreeOptions { cache_bytes: 1 << 20, ..SMALL };

@@ -6,7 +6,7 @@ use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 use std::collections::BTreeMap;
 use storage::engine::mem::MemEngine;
-use storage::engine::{ApplyState, Engine, ReadMode, Snapshot, Space, Span, WriteBatch};
+use storage::engine::{ApplyState, Engine, ReadMode, SafePoint, Snapshot, Space, Span, WriteBatch};
 use storage::mvcc::{self, TxnTag, Version};
 use storage::{Error, Ts};
 
@@ -183,6 +183,39 @@ fn garbage<E: Engine>(subject: &Subject<E>) {
     assert!(collected.versions > 200 && collected.bytes > collected.versions, "{collected:?}");
     let local = Span { lo: vec![2], hi: vec![3] };
     assert_eq!(forwards(&snapshot, Space::Data, &local).len(), 399, "keys without versions are not garbage");
+}
+
+/// Three tables get ten versions of each row. The second one is exempt, and its garbage is the oldest.
+fn exempt_spans<E: Engine>(subject: &Subject<E>) {
+    let (engine, mut applied) = (&subject.engine, 0);
+    let table = |number: u8| Span { lo: vec![3, number], hi: vec![3, number + 1] };
+    for (number, ts) in [2, 1, 3].into_iter().flat_map(|number| [number; 10]).zip(1..) {
+        let mut batch = WriteBatch::new();
+        for row in 0..100 {
+            let mut key = vec![3, number, row];
+            mvcc::push_suffix(&mut key, Ts(ts));
+            batch.put(Space::Data, &key, &version(Some(b"row")));
+        }
+        applied += 1;
+        apply(engine, &vec![(RANGES[0], batch, ApplyState { applied, term: 1 })]);
+    }
+    let versions_after = |safe_point: SafePoint| {
+        engine.set_gc_safe_point(safe_point);
+        engine.checkpoint().unwrap();
+        engine.compact(&whole()).unwrap();
+        [1, 2, 3].map(|number| forwards(&engine.snapshot(), Space::Data, &table(number)).len())
+    };
+    let [before, exempt, behind] = versions_after(SafePoint { ts: Ts(50), exempt: [table(2)].into() });
+    // The B+tree spares the leaves that they share with it.
+    assert!(before < 150 && exempt == 1000 && behind < 150, "{before}, {exempt}, {behind}");
+    assert_eq!(versions_after(Ts(50).into()), [100; 3]);
+}
+
+#[test]
+fn exempt_spans_keep_their_versions_until_the_exemption_ends() {
+    exempt_spans(&Subject::lsm(16 << 20));
+    exempt_spans(&Subject::btree(256));
+    exempt_spans(&Subject::mem());
 }
 
 #[test]

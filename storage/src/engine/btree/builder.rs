@@ -8,8 +8,8 @@ use super::output::Output;
 use super::pages::may_wait;
 use super::read::View;
 use super::staged::StagedFiles;
-use crate::engine::{ApplyState, Collected, Op, RangeId, ReadMode, Space, WriteBatch, versioned};
-use crate::{Error, Result, Ts, mvcc};
+use crate::engine::{ApplyState, Collected, Op, RangeId, ReadMode, SafePoint, Space, WriteBatch, versioned};
+use crate::{Error, Result, mvcc};
 
 /// Memory that is written out at a time: the writer waits for a millisecond or two.
 pub(super) const SLICE_BYTES: u64 = 1 << 20;
@@ -23,7 +23,7 @@ pub(super) struct TreeBuilder<'d> {
     /// Memory that changed nodes may take.
     dirty_bytes: u64,
     /// `None`: nothing is collected.
-    pub(super) safe_point: Option<Ts>,
+    pub(super) safe_point: Option<SafePoint>,
     /// A key of each leaf that was changed and has garbage.
     pub(super) touched: Vec<Vec<u8>>,
     pub(super) collected: Collected,
@@ -118,14 +118,14 @@ impl<'d> TreeBuilder<'d> {
         }
         self.make_room()?;
         let version = versioned(key).filter(|_| space == Space::Data);
-        self.safe_point.take_if(|safe_point| version.is_some_and(|(_, ts)| ts <= *safe_point));
+        self.safe_point.take_if(|safe_point| version.is_some_and(|(_, ts)| ts <= safe_point.ts));
         let inline = self.view.pages.page_bytes / 2;
         let root = &mut self.view.roots[space as usize];
         let summary = self.editor.change_leaf(root, key, |leaf, retired| {
             leaf.put(key, value, inline, retired);
             leaf.summary()
         })?;
-        if version.is_some() && self.safe_point.is_some_and(|safe_point| summary.is_ripe(safe_point)) {
+        if version.is_some() && self.safe_point.as_ref().is_some_and(|it| summary.is_ripe(it.ts)) {
             self.touched.push(key.to_vec());
         }
         Ok(())

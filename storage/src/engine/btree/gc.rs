@@ -7,12 +7,15 @@
 //!
 //! Every parent knows from which safe point on there is garbage below each child. So each iteration of the log can go straight
 //! to leaves that nobody touches any more, like the used up head of a queue, and looks at nothing when there is none.
+//!
+//! A leaf with a key that is exempt from the safe point is left as it is.
 
 use super::builder::TreeBuilder;
-use super::cursor::Cursor;
-use super::node::Summary;
-use crate::engine::{Direction, Space, Span, versioned};
-use crate::{Result, Ts, mvcc};
+use super::cursor::{Cursor, Tree};
+use super::leaf::Leaf;
+use super::node::{Child, Node, Summary};
+use crate::engine::{Direction, SafePoint, Space, Span, versioned};
+use crate::{Result, mvcc};
 
 /// An iteration collects one leaf that it has not touched, and one more for so many effects: a leaf holds more versions than
 /// that, so collection keeps up with keys that come and go in order.
@@ -27,27 +30,29 @@ struct Visit {
     fence: Option<Vec<u8>>,
     /// The versions in later leaves that the last entry of this one covers.
     covered: Option<Span>,
+    is_exempt: bool,
 }
 
 impl TreeBuilder<'_> {
     /// Ends an iteration of so many effects.
     pub(super) fn collect_after(&mut self, effects: usize) -> Result<()> {
-        let Some(safe_point) = self.safe_point.filter(|_| effects > 0) else { return Ok(()) };
+        let Some(safe_point) = self.safe_point.clone().filter(|_| effects > 0) else { return Ok(()) };
         for key in std::mem::take(&mut self.touched) {
-            self.collect_leaf(&key, safe_point)?;
+            self.collect_leaf(&key, &safe_point)?;
         }
         for _ in 0..=effects / EFFECTS_PER_LEAF {
-            let Some(key) = self.ripest(safe_point)? else { break };
-            self.collect_leaf(&key, safe_point)?;
+            let tree = self.tree(Space::Data);
+            let Some(key) = ripest(tree, tree.root, (&[], None), &safe_point)? else { break };
+            self.collect_leaf(&key, &safe_point)?;
         }
         Ok(())
     }
 
     /// Collects the first leaves of a span, and returns the rest of it.
     pub(super) fn collect_span(&mut self, mut span: Span) -> Result<Option<Span>> {
-        let Some(safe_point) = self.safe_point else { return Ok(None) };
+        let Some(safe_point) = self.safe_point.clone() else { return Ok(None) };
         for _ in 0..LEAVES_AT_A_TIME {
-            match self.collect_leaf(&span.lo, safe_point)? {
+            match self.collect_leaf(&span.lo, &safe_point)? {
                 Some(fence) if span.hi.is_empty() || fence < span.hi => span.lo = fence,
                 _ => return Ok(None),
             }
@@ -55,31 +60,17 @@ impl TreeBuilder<'_> {
         Ok(Some(span))
     }
 
-    /// A key of the leaf with the oldest garbage.
-    fn ripest(&self, safe_point: Ts) -> Result<Option<Vec<u8>>> {
-        let tree = self.tree(Space::Data);
-        if !tree.root.summary.is_ripe(safe_point) {
-            return Ok(None);
-        }
-        let mut key = vec![];
-        tree.descend(|inner| {
-            let at = (0..inner.children.len()).min_by_key(|at| inner.children[*at].summary.ripe).unwrap_or(0);
-            if at > 0 {
-                inner.separators.get(at - 1).clone_into(&mut key);
-            }
-            at
-        })?;
-        Ok(Some(key))
-    }
-
     /// Collects the leaf in which `key` belongs, and returns where the next one began.
-    fn collect_leaf(&mut self, key: &[u8], safe_point: Ts) -> Result<Option<Vec<u8>>> {
+    fn collect_leaf(&mut self, key: &[u8], safe_point: &SafePoint) -> Result<Option<Vec<u8>>> {
         let visit = self.visit(key, safe_point)?;
-        if visit.summary.is_ripe(safe_point) {
+        if visit.is_exempt {
+            return Ok(visit.fence);
+        }
+        if visit.summary.is_ripe(safe_point.ts) {
             self.make_room()?;
             let (root, collected) = (&mut self.view.roots[Space::Data as usize], &mut self.collected);
             self.editor.change_leaf(root, key, |leaf, retired| {
-                for run in leaf.garbage(safe_point).into_iter().rev() {
+                for run in leaf.garbage(safe_point.ts).into_iter().rev() {
                     collected.versions += run.len() as u64;
                     collected.bytes += leaf.bytes_before(run.end) - leaf.bytes_before(run.start);
                     leaf.remove(run, retired);
@@ -95,7 +86,7 @@ impl TreeBuilder<'_> {
         Ok(visit.fence)
     }
 
-    fn visit(&self, key: &[u8], safe_point: Ts) -> Result<Visit> {
+    fn visit(&self, key: &[u8], safe_point: &SafePoint) -> Result<Visit> {
         let tree = self.tree(Space::Data);
         let (mut summary, mut fence) = (tree.root.summary, None);
         let node = tree.descend(|inner| {
@@ -111,11 +102,12 @@ impl TreeBuilder<'_> {
         // A key between two versions begins as they do.
         if let Some(fence) = &fence
             && let Some(last) = leaf.len().checked_sub(1).map(|at| leaf.keys.get(at))
-            && versioned(last).is_some_and(|(user_key, ts)| ts <= safe_point && fence.starts_with(user_key))
+            && versioned(last)
+                .is_some_and(|(user_key, ts)| ts <= safe_point.ts && fence.starts_with(user_key))
         {
             covered = Some(Span { lo: fence.clone(), hi: mvcc::this_and_older(last)?.hi });
         }
-        Ok(Visit { summary, fence, covered })
+        Ok(Visit { summary, fence, covered, is_exempt: is_exempt(leaf, safe_point) })
     }
 
     /// Counts the entries of a span as collected.
@@ -131,4 +123,47 @@ impl TreeBuilder<'_> {
         }
         Ok(())
     }
+}
+
+/// A key of the leaf with the oldest garbage that is not exempt, in a subtree with these bounds.
+fn ripest(
+    tree: Tree<'_>,
+    subtree: &Child,
+    (lo, hi): (&[u8], Option<&[u8]>),
+    safe_point: &SafePoint,
+) -> Result<Option<Vec<u8>>> {
+    if !subtree.summary.is_ripe(safe_point.ts) {
+        return Ok(None);
+    }
+    let node = tree.pages.node(subtree, tree.mode)?;
+    let inner = match &*node {
+        Node::Leaf(leaf) => return Ok((!is_exempt(leaf, safe_point)).then(|| lo.to_vec())),
+        Node::Inner(inner) => inner,
+    };
+    let bounds = |at: usize| {
+        let first = at.checked_sub(1).map_or(lo, |before| inner.separators.get(before));
+        (first, if at < inner.separators.len() { Some(inner.separators.get(at)) } else { hi })
+    };
+    let is_candidate = |at: &usize| {
+        inner.children[*at].summary.is_ripe(safe_point.ts) && {
+            let (lo, hi) = bounds(*at);
+            !safe_point.exempts_all(lo, hi)
+        }
+    };
+    // Only a child with the bound of an exempt span can turn out to have nothing else.
+    let mut tried = None;
+    loop {
+        let by_age =
+            (0..inner.children.len()).filter(is_candidate).map(|at| (inner.children[at].summary.ripe, at));
+        tried = by_age.filter(|next| Some(*next) > tried).min();
+        let Some((_, at)) = tried else { return Ok(None) };
+        if let Some(key) = ripest(tree, &inner.children[at], bounds(at), safe_point)? {
+            return Ok(Some(key));
+        }
+    }
+}
+
+fn is_exempt(leaf: &Leaf, safe_point: &SafePoint) -> bool {
+    let user_key = |at: usize| versioned(leaf.keys.get(at)).map_or(leaf.keys.get(at), |(key, _)| key);
+    leaf.len().checked_sub(1).is_some_and(|last| safe_point.exempts_any(user_key(0), user_key(last)))
 }

@@ -12,26 +12,26 @@ use std::ffi::CStr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use parking_lot::Mutex;
 use rocksdb::CompactionDecision;
 use rocksdb::compaction_filter::CompactionFilter;
 use rocksdb::compaction_filter_factory::{CompactionFilterContext, CompactionFilterFactory};
 
-use super::super::Collected;
-use crate::Ts;
+use super::super::{Collected, SafePoint};
 use crate::mvcc::{self, Version};
 
 /// What the compactions of one engine share.
 #[derive(Default)]
 pub(super) struct Garbage {
-    safe_point: AtomicU64,
+    safe_point: Mutex<SafePoint>,
     versions: AtomicU64,
     bytes: AtomicU64,
     compacted: AtomicU64,
 }
 
 impl Garbage {
-    pub(super) fn raise_safe_point(&self, to: Ts) {
-        self.safe_point.fetch_max(to.0, Ordering::Relaxed);
+    pub(super) fn raise_safe_point(&self, to: SafePoint) {
+        self.safe_point.lock().raise(to);
     }
 
     pub(super) fn collected(&self) -> Collected {
@@ -54,7 +54,7 @@ impl CompactionFilterFactory for VersionFilterFactory {
     fn create(&mut self, _context: CompactionFilterContext) -> VersionFilter {
         // This runs on the compaction's thread. RocksDB's own setting for that is nice 19, which starves it.
         Background::Steady.enter();
-        let safe_point = Ts(self.garbage.safe_point.load(Ordering::Relaxed));
+        let safe_point = self.garbage.safe_point.lock().clone();
         VersionFilter { safe_point, covered: None, gone: Collected::default(), garbage: self.garbage.clone() }
     }
 
@@ -65,7 +65,7 @@ impl CompactionFilterFactory for VersionFilterFactory {
 
 /// Sees the keys of one compaction in order: per user key, newest version first.
 pub(super) struct VersionFilter {
-    safe_point: Ts,
+    safe_point: SafePoint,
     /// The user key whose newest version at or below the safe point has gone by.
     covered: Option<Vec<u8>>,
     gone: Collected,
@@ -94,7 +94,7 @@ impl CompactionFilter for VersionFilter {
                 _ => CompactionDecision::Keep,
             };
         }
-        if ts <= self.safe_point {
+        if ts <= self.safe_point.ts && !self.safe_point.exempts(user_key) {
             let covered = self.covered.get_or_insert_default();
             covered.clear();
             covered.extend_from_slice(user_key);
@@ -110,12 +110,13 @@ impl CompactionFilter for VersionFilter {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::Ts;
     use crate::mvcc::TxnTag;
 
     #[test]
     fn only_covered_puts_go() {
         let garbage = Arc::new(Garbage::default());
-        garbage.raise_safe_point(Ts(50));
+        garbage.raise_safe_point(Ts(50).into());
         let context = CompactionFilterContext { is_full_compaction: true, is_manual_compaction: false };
         let mut filter = VersionFilterFactory { garbage: garbage.clone() }.create(context);
         let mut keep = |user: &[u8], ts, row: Option<&[u8]>| {
