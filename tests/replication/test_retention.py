@@ -7,7 +7,7 @@ from pathlib import Path
 
 from databases import Case
 from selection import long
-from servers import Cluster, Phantom, eventually
+from servers import Cluster, Database, Phantom, eventually
 
 SHIM = Path(__file__).resolve().parents[1] / "disk/shim.c"
 NEW_SLOT = "SELECT pg_create_logical_replication_slot(%s, 'wal2json')"
@@ -26,6 +26,14 @@ class Retention(Case):
         node.command[:0] = ["env", f"LD_PRELOAD={library}", f"DISK_DIR={node.data.resolve()}"]
         return node.data.with_suffix(".low")
 
+    def await_full_disk(self, db: Database, node: Phantom) -> None:
+        def has_noticed() -> bool:
+            # An idle node does not measure its disk.
+            db.sql("ALTER ROLE postgres SET work_mem = %s", random.randrange(4000, 8000))
+            return "the disk is full" in node.log()
+
+        eventually("the full disk", has_noticed)
+
     def test_deletions_are_logged_on_a_full_disk(self):
         node = Phantom()
         switch, db = self.low_disk_switch(node), self.enterContext(node).admin
@@ -33,13 +41,7 @@ class Retention(Case):
         db.sql("SELECT pg_split_range('t', 2)")
         db.sql(NEW_SLOT, "s")
         switch.touch()
-
-        def has_noticed() -> bool:
-            # An idle node does not measure its disk.
-            db.sql("ALTER ROLE postgres SET work_mem = %s", random.randrange(4000, 8000))
-            return "the disk is full" in node.log()
-
-        eventually("the full disk", has_noticed)
+        self.await_full_disk(db, node)
         self.assert_fails(db, "INSERT INTO t VALUES (4)", "53100")
         self.assert_fails(db, "SELECT pg_logical_emit_message(true, 'test', '')", "53100")
         for statement in ("DELETE FROM t WHERE id = 1", "DELETE FROM t WHERE id = 2", "TRUNCATE t", "DROP TABLE t"):
@@ -48,7 +50,7 @@ class Retention(Case):
         db.sql("SELECT pg_replication_slot_advance('s', pg_current_wal_lsn()); SELECT pg_drop_replication_slot('s')")
 
     @long
-    def test_a_full_follower_costs_only_the_slot_that_lags(self):
+    def test_only_a_full_majority_costs_a_slot_and_only_the_one_that_lags(self):
         cluster = Cluster(3)
         switches = {node: self.low_disk_switch(node) for node in cluster.nodes}
         leader = self.enterContext(cluster).leader()
@@ -59,8 +61,18 @@ class Retention(Case):
         db.sql("CHECKPOINT")
         db.sql(NEW_SLOT, "current")
         self.assertEqual(db.value(STATUS), ["reserved", "reserved"])
-        follower = next(node for node in cluster.nodes if node is not leader)
-        switches[follower].touch()
+        first, second = (node for node in cluster.nodes if node is not leader)
+        switches[first].touch()
+        self.await_full_disk(db, first)
+        # Each round measures all slots, and then shows them in the metrics.
+        for _ in range(2):
+            db.sql(NEW_SLOT, "marker")
+            eventually("a round", lambda: 'slot="marker"' in leader.get("/metrics"))
+            db.sql("SELECT pg_drop_replication_slot('marker')")
+            eventually("a round", lambda: 'slot="marker"' not in leader.get("/metrics"))
+        self.assertEqual(db.value(STATUS), ["reserved", "reserved"])
+        switches[second].touch()
+        self.await_full_disk(db, second)
         db.until(STATUS, ["lost", "reserved"])
 
     @long

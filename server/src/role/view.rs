@@ -153,9 +153,19 @@ impl Cluster for View {
         self.store.disk_space()
     }
 
-    fn has_full_disk(&self) -> bool {
-        self.cluster.has_full_disk()
-            || self.cluster.followers().values().any(|it| it.is_live && it.has_full_disk)
+    fn room_for_writes(&self) -> Option<u64> {
+        let (voters, followers) =
+            (self.cluster.ranges().get(cluster::keys::META)?.voters(), self.cluster.followers());
+        let is_full = |node: &&cluster::NodeId| match followers.get(*node) {
+            Some(follower) => follower.is_live && follower.has_full_disk,
+            None => **node == self.cluster.id() && self.cluster.has_full_disk(),
+        };
+        // The others commit without a minority, and one of them takes over from a leader that is full.
+        match voters.len() - voters.iter().filter(is_full).count() {
+            with_room if with_room <= voters.len() / 2 => Some(0),
+            1 => self.store.disk_space().map(|disk| disk.free),
+            _ => None,
+        }
     }
 
     fn node_id(&self) -> Option<u64> {

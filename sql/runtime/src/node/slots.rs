@@ -191,12 +191,12 @@ impl SqlNode {
         Ok(changes + archive::bytes_since(&self.db, slot.restart_lsn().ts()).await?)
     }
 
-    /// A slot that retains more bytes is lost. The limit shrinks with the free space of this node's disk, and when any disk is full.
+    /// A slot that retains more bytes is lost. The limit shrinks when the cluster runs out of disk space.
     pub fn max_slot_bytes(&self) -> Option<u64> {
         let megabytes = self.system.defaults().1.integer("max_slot_wal_keep_size");
         let configured = u64::try_from(megabytes).ok().map(|megabytes| megabytes << 20);
         let Some(disk) = self.options.cluster.disk_space() else { return configured };
-        let free = if self.options.cluster.has_full_disk() { 0 } else { disk.free };
-        Some(configured.unwrap_or(disk.total / DISK_SHARE).min(free.max(MIN_LIMIT_BYTES)))
+        let room = self.options.cluster.room_for_writes().unwrap_or(u64::MAX);
+        Some(configured.unwrap_or(disk.total / DISK_SHARE).min(room.max(MIN_LIMIT_BYTES)))
     }
 }
