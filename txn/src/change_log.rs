@@ -4,7 +4,8 @@
 //! 2. At its end, the rest of the list goes into the transaction's *head*, a write under a pending key. Chunks and head lie in
 //!    one of the log's `shards`, as a rule in the range of the rows.
 //! 3. The commit latches the pending key, reserves one timestamp for each change, and writes the head under its own timestamp (`stamp`).
-//! 4. A `reader` closes a timestamp for all shards, which waits for those latches, and merges the heads up to it.
+//! 4. A `reader` closes a timestamp for all shards, which waits for those latches, and merges the heads up to it. During an outage it
+//!    visits only the shards that the `registry` lists for its database.
 //! 5. What no reader needs any more is removed (`trim`).
 //!
 //! The log consists of ordinary keys (`format`), so rollback, recovery, moves and merges treat it as they treat rows. Only a split
@@ -13,6 +14,7 @@
 mod format;
 mod list;
 mod reader;
+mod registry;
 mod shards;
 mod stamp;
 mod trim;
@@ -26,6 +28,7 @@ use crate::{Result, TxnDb};
 pub(crate) use format::{divides_shard, is_log_key};
 pub(crate) use list::{ChangeList, ListSavepoint};
 pub use reader::{ChangeEvent, ChangeReader};
+pub(crate) use registry::Registered;
 pub(crate) use shards::ShardRequests;
 pub(crate) use stamp::PendingHead;
 

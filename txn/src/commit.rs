@@ -40,6 +40,7 @@ use crate::large::validate::net_write;
 use crate::participant::KeyHash;
 use crate::participant::cache::Newest;
 use crate::participant::inflight::{CommitSlot, Latches};
+use crate::pins::Pin;
 use crate::transaction::{MayChange, Require, RequiredSpan};
 use crate::{
     Access, Error, Isolation, Key, Result, Transaction, TxnDb, distributed, parallel_commit, unlogged,
@@ -70,6 +71,8 @@ pub(crate) struct Work {
     /// Above READ COMMITTED no written key may have a version above it.
     pub(crate) snapshot: Option<Ts>,
     pub(crate) isolation: Isolation,
+    /// The transaction's pin, where ranges are placed. It ends with the validation, because the write may wait for an unavailable range.
+    pub(crate) pin: Option<Arc<Pin>>,
 }
 
 /// How `commit_locally` has ended, short of an error.
@@ -80,7 +83,8 @@ enum Attempt {
 }
 
 pub(crate) async fn commit(txn: &mut Transaction) -> Result<Commit> {
-    if txn.changes.is_some() {
+    // The previous release has prepared transactions without registering their shards of the change log.
+    if txn.changes.is_some() || txn.keeps_locks {
         txn.end_changes().await?;
     }
     let bytes = txn.buffered_bytes();
@@ -107,7 +111,12 @@ async fn commit_writes(txn: &mut Transaction, bytes: usize) -> Result<Commit> {
         }
         return Ok(Commit { ts: Some(large::commit::commit(txn).await?) });
     }
-    let ts = match commit_locally(&db, Work::of(txn), txn.tag()).await? {
+    let mut work = Work::of(txn);
+    // A prepared transaction outlives a commit that fails.
+    if db.ranges().has_placed() && !txn.keeps_locks {
+        work.pin = txn.take_pin().map(Arc::new);
+    }
+    let ts = match commit_locally(&db, work, txn.tag()).await? {
         Attempt::Committed(ts) => ts,
         Attempt::NeedsCoordinator(work) => distributed::commit::commit(txn, work).await?,
     };
@@ -185,6 +194,7 @@ impl Work {
             spans: std::mem::take(&mut txn.required_spans),
             snapshot: keeps_snapshot.then(|| txn.statement_ts()),
             isolation: txn.options.isolation,
+            pin: None,
         };
         for (key, mut versions) in writes {
             work.keys.push(key);
@@ -210,6 +220,7 @@ impl Work {
             own_required: self.own_required.split_off(first),
             required: vec![],
             spans: vec![],
+            pin: None,
             ..*self
         })
     }
@@ -423,6 +434,7 @@ impl Stamped {
             self.coordinator.is_some() || self.slot.ts() == Some(self.ts),
             "readers wait for a commit at the timestamp of its versions"
         );
+        self.work.pin = None;
         let spread = self.work.stamp_head(self.ts, spread).inspect_err(|_| self.release())?;
         self.db.samples.note(self.ts, &self.work.keys);
         let route = match spread {

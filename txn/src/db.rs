@@ -14,9 +14,9 @@ use txn_keys::Coverage;
 use txn_keys::cursor::Cursor;
 
 use crate::backend::Backend;
-use crate::change_log::ShardRequests;
+use crate::change_log::{Registered, ShardRequests};
 use crate::distributed::{Peers, Role, RoutedBackend, get, resumption};
-use crate::gc::{BtreeGc, History};
+use crate::gc::{BtreeGc, History, SpanPins};
 use crate::injected::Bug;
 use crate::large;
 use crate::lock::TxnId;
@@ -54,6 +54,7 @@ pub struct TxnDb {
     pub(crate) pins: Pins,
     /// Each lies below the timestamp of an unfinished `Ingest`.
     pub(crate) ingests: Pins,
+    pub(crate) span_pins: SpanPins,
     pub(crate) gc: Mutex<History>,
     pub(crate) btree_gc: BtreeGc,
     next_txn: AtomicU64,
@@ -63,6 +64,7 @@ pub struct TxnDb {
     pub(crate) samples: Samples,
     pub(crate) placer: Placer,
     pub(crate) shard_requests: ShardRequests,
+    pub(crate) registered_shards: Registered,
 }
 
 impl TxnDb {
@@ -119,6 +121,7 @@ impl TxnDb {
             limits,
             pins: Pins::default(),
             ingests: Pins::default(),
+            span_pins: SpanPins::default(),
             gc: Mutex::default(),
             btree_gc: BtreeGc::default(),
             resolver: Resolver::default(),
@@ -127,6 +130,7 @@ impl TxnDb {
             samples: Samples::default(),
             placer: Placer::default(),
             shard_requests: ShardRequests::default(),
+            registered_shards: Registered::default(),
         })
     }
 

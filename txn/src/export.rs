@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use cluster::SpanSet;
 use storage::Ts;
 use storage::engine::{Iter as _, ReadMode, Snapshot as _, Space, Span};
 use storage::key::{TABLE_BYTE, UNLOGGED_SIDS, table_prefix};
@@ -13,7 +14,7 @@ use crate::backend::QUEUE_PAUSE;
 use crate::db::off_thread;
 use crate::large::files::Files;
 use crate::pins::Pin;
-use crate::{Error, KvBlock, Result, TxnDb};
+use crate::{Error, KvBlock, Result, SpanPin, TxnDb};
 
 /// Versions that are looked at under one snapshot of the engine: holding it for long would pin files.
 const LOOK_AT: usize = 100_000;
@@ -49,6 +50,20 @@ impl TxnDb {
         }
         self.check_age(ts)?;
         Ok(Export { db: self.clone(), pin })
+    }
+
+    /// At the meta leader: the `unavailable_indexes` among some spans, unless an export can still read them all, as it can from a
+    /// replica that has outlived its majority. It takes some seconds to find out that it cannot.
+    pub async fn unexportable(self: &Arc<Self>, spans: &SpanSet, ts: Ts) -> Result<SpanSet> {
+        let (indexes, lost) = (self.unavailable_indexes().intersection(spans), self.unavailable_spans());
+        let probe = async {
+            let (export, lost) = (self.export(&indexes, ts).await?, lost.intersection(spans));
+            off_thread(move || lost.iter().try_for_each(|span| export.has_rows(span).map(drop))).await
+        };
+        match probe.await {
+            Err(error) if error.is_unavailable() => Ok(indexes),
+            probed => probed.map(|()| SpanSet::default()),
+        }
     }
 
     /// See [`cluster::Leader::last_data_loss`]. Only the meta leader knows it.
@@ -141,6 +156,22 @@ impl Export {
         mut show: impl FnMut(&[u8], &[u8]) -> Result<(), E>,
     ) -> Result<(), E> {
         self.walk(span, after, |key, (_, ts), value| if ts > after { show(key, value) } else { Ok(()) })
+    }
+
+    /// The same in the spans of a pin and above its timestamp, which may lie below the safe point. It blocks.
+    pub fn pinned_changes<E: From<Error>>(
+        &self,
+        pin: &SpanPin,
+        mut show: impl FnMut(&[u8], &[u8]) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let after = pin.ts();
+        pin.spans().iter().try_for_each(|span| {
+            self.walk(
+                span,
+                self.ts(),
+                |key, (_, ts), value| if ts > after { show(key, value) } else { Ok(()) },
+            )
+        })
     }
 
     /// Every version up to the timestamp; fails if the safe point has passed `needed`.

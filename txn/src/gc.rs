@@ -2,14 +2,13 @@
 //!
 //! The safe point is a timestamp: no snapshot below it can be read, and of every key the engine may
 //! drop what its newest version at or below it covers. It follows the newest snapshot at a distance of
-//! `Limits::gc_ttl`, and stays below
-//! - every pinned snapshot: statements, scans, queries that run for long, and transactions from their first
-//!   required read on (`pins`), also those of gateways;
-//! - every large transaction that is committed and still being moved to the data space.
+//! `Limits::gc_ttl`, and stays below every pinned snapshot: those of statements, scans, queries that run for long, and
+//! transactions from their first required read on (`pins`), also at gateways. It does not wait for writes that are unfinished, or for
+//! a range that is unavailable. Their keys are `exempt` from it instead.
 //!
 //! Its steps, called from outside:
 //! 1. `advance_gc` notes the newest snapshot and what has been covered since the last call (`covered`).
-//!    Notes that are old enough move the safe point: first the floor that readers check, then the record
+//!    Notes that are old enough move the safe point: first the floor that readers check, then the `record`
 //!    in the range's log, then the engine. So a restart finds the point that its versions were dropped by.
 //! 2. `collect_garbage` looks for indexes with much garbage below the safe point and rewrites them
 //!    (`sweep`). The engine's own compactions drop covered versions as well, as a side effect.
@@ -18,16 +17,13 @@
 //!
 //! Tables in the B+tree have a second safe point, ahead of this one, and rounds of their own (`btree`).
 //!
-//! | entry | space | key | value |
-//! |---|---|---|---|
-//! | safe point | `Data`, at `Ts::ZERO` | `0x02 · range · 0x82` | u64 BE |
-//! | that of the B+tree | `Data`, at `Ts::ZERO` | `0x02 · range · 0x90` | u64 BE, then for each range its id and applied index, u64 BE |
-//!
 //! Time is the caller's monotonic clock: the wall clock decides nothing here.
 
 mod btree;
 mod covered;
+mod exempt;
 mod low_disk;
+mod record;
 mod sweep;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -35,20 +31,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use storage::Ts;
-use storage::engine::{AnySnapshot, Engine as _, ReadMode, Snapshot, Space, WriteBatch, is_in_btree};
-use storage::mvcc::{TxnTag, Version, push_suffix, push_version, read_version};
+use storage::engine::{Engine as _, SafePoint, WriteBatch, is_in_btree};
 
 use crate::injected::Bug;
 use crate::large::spill::Pipeline;
-use crate::participant::RANGE;
 use crate::{Result, TxnDb};
 pub(crate) use btree::BtreeGc;
 pub(crate) use covered::{Covered, CoveredKeys};
+pub use exempt::SpanPin;
+pub(crate) use exempt::SpanPins;
+use record::Record;
 
 /// Notes that are kept while something holds the safe point back; older ones are merged.
 const MAX_NOTES: usize = 64;
-
-const SAFE_POINT: u8 = cluster::keys::UPPER_TAGS + 2;
 
 /// What was true at one call of `advance_gc`.
 struct Note {
@@ -64,16 +59,13 @@ pub(crate) struct History {
     notes: VecDeque<Note>,
     /// Covered at or below the safe point and not collected yet, by index.
     due: BTreeMap<Vec<u8>, Covered>,
-    /// The safe point that the engine knows.
-    stored: Ts,
+    /// The same of indexes whose collection has had to leave out some keys.
+    deferred: BTreeMap<Vec<u8>, Covered>,
+    /// The safe point that is in the log, and that the engine knows.
+    stored: SafePoint,
 }
 
 impl History {
-    /// The safe point that is in the log.
-    fn stored(&self) -> Ts {
-        self.stored
-    }
-
     fn note(&mut self, at: Duration, newest: Ts, covered: BTreeMap<Vec<u8>, Covered>) {
         let idle = self.notes.back().is_some_and(|last| last.newest == newest) && covered.is_empty();
         if !idle {
@@ -123,10 +115,11 @@ impl TxnDb {
         let (safe, stored) = {
             let mut history = self.gc.lock();
             history.note(now, self.snapshot_ts(), covered);
-            let safe = history.settle(now, self.limits.gc_ttl, self.oldest_needed());
-            (safe.map_or(history.stored, |safe| safe.max(history.stored)), history.stored)
+            (history.settle(now, self.limits.gc_ttl, self.oldest_needed()), history.stored.clone())
         };
-        if safe > stored {
+        let safe = safe.unwrap_or_default().max(stored.ts);
+        // An exemption ends in an idle cluster too.
+        if safe > stored.ts || !stored.exempt.is_empty() {
             self.forget_before(safe).await?;
         }
         Ok(safe)
@@ -136,21 +129,25 @@ impl TxnDb {
     pub async fn forget_before(self: &Arc<Self>, safe: Ts) -> Result<()> {
         // Readers test the floor after they have read: it must rise before versions can go.
         self.participant.raise_gc_floor(safe);
-        self.await_remote_ranges(safe).await?;
-        let mut pipeline = Pipeline::new(self.clone());
-        pipeline.send(record(SAFE_POINT, &safe.0.to_be_bytes())).await?;
-        pipeline.drain().await?;
-        self.backend.engine().set_gc_safe_point(safe);
-        self.gc.lock().stored = safe;
+        let safe_point = self.safe_point_at(safe).await?;
+        if let Some(safe_point) = safe_point.filter(|new| *new != self.gc.lock().stored) {
+            self.store(Record::LSM.write(&safe_point, &[])).await?;
+            self.take_up(safe_point);
+        }
         Ok(())
     }
 
-    /// No version at or below a safe point may be still to come, also from a range that another node leads.
-    async fn await_remote_ranges(&self, safe: Ts) -> Result<()> {
-        match self.peers.has_remote_ranges() {
-            true => self.close_span(&crate::lasting(), safe, None).await,
-            false => Ok(()),
-        }
+    async fn store(self: &Arc<Self>, record: WriteBatch) -> Result<()> {
+        let mut pipeline = Pipeline::new(self.clone());
+        pipeline.send(record).await?;
+        pipeline.drain().await
+    }
+
+    /// The safe point is in the log.
+    fn take_up(&self, safe_point: SafePoint) {
+        assert!(safe_point.ts <= self.gc_safe_point(), "readers hear of a safe point before its versions go");
+        self.backend.engine().set_gc_safe_point(safe_point.clone());
+        self.gc.lock().stored = safe_point;
     }
 
     /// How long old versions are retained.
@@ -165,47 +162,21 @@ impl TxnDb {
 
     /// The newest safe point that takes nothing from anybody who reads.
     fn oldest_needed(&self) -> Ts {
-        // A version of a large transaction that comes to the data space late must not find the tombstone above it gone.
-        let large = self.participant.large.all();
         let injected = &self.participant.injected;
-        let unmoved = large.iter().filter(|_| !injected.has(Bug::UnmovedIgnored));
-        let unmoved = unmoved.filter_map(|large| large.slot.ts()).map(Ts::prev);
+        if injected.has(Bug::GcWaitsForLostRanges) && !self.unavailable_ranges().is_empty() {
+            return Ts::ZERO;
+        }
         let pinned = self.pins.oldest().filter(|_| !injected.has(Bug::PinsIgnored));
-        unmoved.chain(pinned).chain(self.oldest_of_gateways()).min().unwrap_or(Ts::MAX)
+        pinned.into_iter().chain(self.oldest_of_gateways()).min().unwrap_or(Ts::MAX)
     }
 
     /// Takes up the safe point that the range's log has brought.
     pub(crate) fn restore_safe_point(&self) -> Result<()> {
-        let (safe, _) = stored(&self.backend.snapshot(), SAFE_POINT)?;
-        self.participant.raise_gc_floor(safe);
-        self.backend.engine().set_gc_safe_point(safe);
-        self.gc.lock().stored = safe;
+        let (safe_point, _) = Record::LSM.read(&self.backend.snapshot())?;
+        self.participant.raise_gc_floor(safe_point.ts);
+        self.take_up(safe_point);
         self.restore_btree_safe_point()
     }
-}
-
-fn key(tag: u8) -> Vec<u8> {
-    cluster::keys::range_local(RANGE, tag)
-}
-
-fn record(tag: u8, row: &[u8]) -> WriteBatch {
-    let (mut key, mut value) = (key(tag), Vec::new());
-    push_suffix(&mut key, Ts::ZERO);
-    push_version(&mut value, Version { tag: TxnTag(0), row: Some(row) });
-    let mut batch = WriteBatch::new();
-    batch.put(Space::Data, &key, &value);
-    batch
-}
-
-/// A safe point, and the numbers behind it.
-fn stored(snapshot: &AnySnapshot, tag: u8) -> Result<(Ts, Vec<u64>)> {
-    let Some((_, value)) = snapshot.get_le_ts(&key(tag), Ts::MAX, ReadMode::Block)? else {
-        return Ok((Ts::ZERO, vec![]));
-    };
-    let Some(([safe, more @ ..], [])) = read_version(&value)?.row.map(<[u8]>::as_chunks::<8>) else {
-        return Err(storage::Error::Malformed { what: "safe point" }.into());
-    };
-    Ok((Ts(u64::from_be_bytes(*safe)), more.iter().copied().map(u64::from_be_bytes).collect()))
 }
 
 #[cfg(test)]

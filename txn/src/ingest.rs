@@ -24,7 +24,7 @@ use crate::memory::Share;
 use crate::outage::RangeSet;
 use crate::participant::tombstones::behind;
 use crate::pins::Pin;
-use crate::{ReadView, Result, Run, TxnDb, Uncancellable};
+use crate::{ReadView, Result, Run, SpanPin, TxnDb, Uncancellable};
 
 /// Bytes of a run where all go through the log: more would take long there.
 const LOGGED_BYTES: usize = 1 << 20;
@@ -140,8 +140,9 @@ impl Ingest {
         let (db, staged) = (self.view.db().clone(), std::mem::take(&mut self.staged));
         let (ranges, parts): (RangeSet, Vec<Span>) =
             staged.iter().map(|(route, part, _)| (route.range, part.clone())).unzip();
-        // A batch for an unavailable range may arrive at any later time. The view holds garbage collection back until then.
-        let loads = Uncancellable::new(load_all(self.view.clone(), staged));
+        // A batch for an unavailable range may arrive at any later time. The pin keeps the tombstones above it until then.
+        let pin = db.pin_late_writes(&parts, self.view.ts());
+        let loads = Uncancellable::new(load_all(db.clone(), pin, staged));
         let is_whole = db
             .unless_unavailable(&|unavailable| ranges.intersection(unavailable).next().copied(), loads)
             .await??;
@@ -150,13 +151,13 @@ impl Ingest {
     }
 }
 
-async fn load_all(view: ReadView, staged: Vec<(Route, Span, Files)>) -> Result<bool> {
-    let (view, mut loads) = (&view, vec![]);
+async fn load_all(db: Arc<TxnDb>, pin: SpanPin, staged: Vec<(Route, Span, Files)>) -> Result<bool> {
+    let (db, ts, mut loads) = (&db, pin.ts(), vec![]);
     for (route, part, files) in staged {
         loads.push(async move {
             let (bypasses_log, loaded) = (files.has_files(), files.load(route).await);
             if bypasses_log {
-                view.db().participant.on_ingested(&part, view.ts());
+                db.participant.on_ingested(&part, ts);
             }
             loaded
         });

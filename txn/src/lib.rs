@@ -84,6 +84,7 @@ pub use distributed::Dial;
 pub use error::{DeadlockEdge, Error, MoveRefusal, Result};
 pub use export::{Export, lasting};
 pub use feed::{Feed, Window};
+pub use gc::SpanPin;
 pub use ingest::Ingest;
 pub use large::in_place::NewStorage;
 pub use lock::object::LockObject;

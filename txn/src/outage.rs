@@ -6,6 +6,9 @@
 //!
 //! The meta leader finds out which ranges are unavailable, and recalls them (`distributed::transfer`). Gateways learn of them with
 //! their renewals.
+//!
+//! Garbage collection goes on outside the keys that wait for such a range (`gc::exempt`), and so do the change streams of the
+//! databases that have not written to it (`change_log::registry`).
 
 use std::collections::BTreeSet;
 use std::pin::pin;

@@ -27,7 +27,7 @@
 //! parts go first. The primary is global, and its record names only the global intents: it is written when the others are there.
 //! A commit with placed parts is rolled back range by range, so that no range waits for an unavailable one (`abort`).
 //!
-//! Until a commit is decided its timestamp is pinned: old versions under its own may be needed again.
+//! Until a commit is decided, its latches keep its keys exempt from garbage collection: old versions under its own may be needed again.
 
 mod abort;
 pub(crate) mod orphans;
@@ -92,7 +92,6 @@ pub(crate) async fn commit(commit: Stamped, parts: Parts) -> Result<()> {
 
 async fn run(commit: Stamped, mut parts: Parts) -> Result<()> {
     let db = commit.db.clone();
-    let pin = db.pins.pin(commit.ts.prev());
     if !db.participant.injected.has(Bug::PartsShowEarly) {
         commit.slot.divide();
     }
@@ -121,9 +120,9 @@ async fn run(commit: Stamped, mut parts: Parts) -> Result<()> {
             }
         };
         if error.is_unavailable() || error.passes() && prewrite.has_placed_part(&db) {
-            abort::abort(commit, prewrite, pin).await?;
+            abort::abort(commit, prewrite).await?;
         } else {
-            take_back_later(commit, metadata, pin);
+            take_back_later(commit, metadata);
         }
         return Err(error);
     };
@@ -344,10 +343,9 @@ async fn remove_record(backend: &dyn Backend, metadata: &CommitMetadata) -> Resu
 }
 
 /// The client need not wait for it; whoever wants the same keys has to.
-fn take_back_later(commit: Stamped, metadata: CommitMetadata, pin: crate::pins::Pin) {
+fn take_back_later(commit: Stamped, metadata: CommitMetadata) {
     let backend = commit.db.backend.clone();
     backend.spawn(Box::pin(async move {
-        let _pin = pin;
         loop {
             match take_back(&commit.db, commit.backend(), &metadata, &commit.work.keys).await {
                 Ok(()) => break,

@@ -545,6 +545,12 @@ impl Transaction {
         self.gc_pin = Some(self.db.pins.pin(ts));
     }
 
+    /// Hands the oldest pin over to the commit, and ends the statement.
+    pub(crate) fn take_pin(&mut self) -> Option<Pin> {
+        let statement = self.statement.take().map(|statement| statement.pin);
+        [self.gc_pin.take(), statement].into_iter().flatten().min_by_key(Pin::ts)
+    }
+
     fn injected(&self, bug: Bug) -> bool {
         self.db.participant.injected.has(bug)
     }

@@ -134,6 +134,7 @@ impl SharedBackup {
             ts: self.closed.ts.0,
             horizon: self.closed.horizon.0,
             applied: self.closed.applied_indexes.iter().map(applied).collect(),
+            ..proto::Share::default()
         };
         let response = channel.call(Service::Backup, &request).await.map_err(|error| error.to_string())?;
         let written: Written =

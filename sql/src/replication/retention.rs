@@ -53,6 +53,8 @@ async fn run(node: Weak<SqlNode>, mut has_work: bool) {
 }
 
 async fn round(node: &SqlNode, trimmer: &mut Trimmer) -> Result<()> {
+    // A slot from before an upgrade has not started it.
+    node.db.track_log_shards().await.map_err(txn_error)?;
     // In this order: a slot that the list lacks will start after `end`.
     let end = current_lsn(node).await?;
     let mut slots = remaining(node).await?;

@@ -146,6 +146,7 @@ impl NewSlot {
             return Err(duplicate());
         }
         check_count(node, &lock, &slots)?;
+        node.db.track_log_shards().await.map_err(txn_error)?;
         let row = Slot {
             name: name.clone(),
             plugin: self.plugin,

@@ -6,6 +6,8 @@
 //! | head | `shard · 1 · commit timestamp` | see below |
 //! | pending head, never committed | `shard · 2 · list id` | the same |
 //! | trimmed LSN | `table prefix (sid 15, index 0) · 1` | u64 BE |
+//! | start of the registry | `table prefix (sid 15, index 0) · 2` | empty; its timestamp is the start |
+//! | registration | `table prefix (sid 15, index 0) · 3 · database · number of the shard` | empty |
 //!
 //! A list is a sequence of changes, each a varint length and so many bytes. Its id is a timestamp below the commit's, and a
 //! transaction tag. A head has these varints, and then the last piece of the list:
@@ -25,7 +27,7 @@ use storage::key::{TABLE_BYTE, prefix_span, table_prefix};
 use crate::{Error, Key, Result};
 
 /// A system table, which takes writes on a low disk too.
-const TRIMMED_SID: u64 = 15;
+const STATE_SID: u64 = 15;
 /// A table prefix of three bytes, and a range id.
 const SHARD_BYTES: usize = 11;
 
@@ -73,6 +75,10 @@ impl Shard {
 
     pub(super) fn chunk(self, list: ListId, number: u64) -> Key {
         self.key(CHUNK, &[list[0], list[1], number]).into()
+    }
+
+    pub(super) fn registration(self, database: u32) -> Key {
+        [&registrations(database).lo[..], &self.0.map_or(0, |range| range.0).to_be_bytes()].concat().into()
     }
 
     pub(super) fn heads_after(self, ts: Ts) -> Span {
@@ -127,7 +133,20 @@ pub(super) fn number_at(bytes: &[u8], at: usize) -> Result<u64> {
 }
 
 pub(super) fn trimmed_key() -> Key {
-    [&table_prefix(TRIMMED_SID, 0)[..], &[1]].concat().into()
+    [&table_prefix(STATE_SID, 0)[..], &[1]].concat().into()
+}
+
+pub(super) fn registry_start_key() -> Key {
+    [&table_prefix(STATE_SID, 0)[..], &[2]].concat().into()
+}
+
+pub(super) fn registrations(database: u32) -> Span {
+    prefix_span(&[&table_prefix(STATE_SID, 0)[..], &[3], &u64::from(database).to_be_bytes()].concat())
+}
+
+/// The shard that the key of a registration names.
+pub(super) fn registered_shard(key: &[u8]) -> Result<Shard> {
+    last_number(key).map(Shard::numbered)
 }
 
 pub(super) fn malformed() -> Error {
@@ -181,6 +200,7 @@ mod tests {
         assert_eq!(&shard.head(Ts(7))[..], b"\x03\x40\x01\0\0\0\0\0\0\0\x09\x01\0\0\0\0\0\0\0\x07");
         assert_eq!(&Shard::GLOBAL.head(Ts(7))[..12], b"\x03\x3f\x01\0\0\0\0\0\0\0\0\x01");
         assert_eq!(split_chunk_key(&shard.chunk([5, 6], 2)).unwrap(), ([5, 6], 2));
+        assert_eq!(&shard.registration(5)[..], b"\x03\x0f\0\x03\0\0\0\0\0\0\0\x05\0\0\0\0\0\0\0\x09");
         assert!(divides_shard(&shard.head(Ts(7))) && !divides_shard(&shard.span().hi));
 
         let shards = vec![Shard::GLOBAL, shard];

@@ -123,16 +123,22 @@ impl Transaction {
         list.tail.clear();
     }
 
+    /// Must come before pinned changes leave the write buffer, or they would be stored in the range that has their shard so far.
+    pub(crate) async fn await_pinned_shards(&mut self) -> Result<()> {
+        match self.changes.as_ref().filter(|list| !list.awaited.is_empty()) {
+            Some(list) => Box::pin(self.db.await_shards(&list.awaited)).await,
+            None => Ok(()),
+        }
+    }
+
     /// Ends the list with its pending head. From here on all of it is among the writes, and goes wherever they go.
     pub(crate) async fn end_changes(&mut self) -> Result<()> {
-        if let Some(list) = self.changes.as_ref().filter(|list| !list.awaited.is_empty()) {
-            Box::pin(self.db.await_shards(&list.awaited)).await?;
-        }
+        self.await_pinned_shards().await?;
         if let Some(mut list) = self.changes.take() {
             list.head.tag = self.tag().0;
             let key = self.shard_for(list.pinned_to.map(|it| it.range)).pending(list.head.list);
             self.put_own(key, list.head.encode(&list.tail));
         }
-        Ok(())
+        self.register_shard().await
     }
 }

@@ -16,7 +16,8 @@ use tokio::sync::watch;
 
 use super::format::{Head, last_number, malformed};
 use super::shards::{self, CONCURRENT_SCANS};
-use super::{LoggedCommit, Lsn};
+use super::{LoggedCommit, Lsn, registry};
+use crate::injected::Bug;
 use crate::{Error, KvBlock, ReadView, Result, TxnDb};
 
 /// What one step reads of all shards together, and at least of each.
@@ -128,15 +129,33 @@ impl ChangeReader {
         }
         self.appended.mark_unchanged();
         let view = self.db.log_view().await?;
-        let shards = shards::close(&view).await?;
-        let spans = Vec::from_iter(shards.iter().map(|shard| shard.heads_after(self.scanned)));
-        let Entries { values, cut } = self.read(&view, spans).await?;
+        let Entries { values, cut } = self.next_heads(&view).await?;
         self.queue = values.iter().map(|(ts, value)| Queued::new(Ts(*ts), value)).collect::<Result<_>>()?;
         self.queue.retain(|queued| queued.head.database == self.database);
         self.scanned = cut.map_or(view.ts(), Ts).max(self.scanned);
         self.is_keeping_up = cut.is_none() && !values.is_empty();
         self.idle_scans = if values.is_empty() { self.idle_scans.saturating_add(1) } else { 0 };
         Ok(cut.is_none())
+    }
+
+    /// Reads all shards, or during an outage those that the database has used.
+    async fn next_heads(&self, view: &ReadView) -> Result<Entries> {
+        let [_, all] = cluster::keys::change_log();
+        if !self.db.unavailable_spans().meets(&all) {
+            match self.heads_in(view, vec![all.clone()]).await {
+                Err(error) if error.is_unavailable() => {}
+                read => return read,
+            }
+        }
+        let used = registry::shards_of(view, self.database, self.scanned).await?;
+        let used = used.filter(|_| !self.db.participant.injected.has(Bug::StreamsWaitForLostRanges));
+        let spans = used.map_or(vec![all], |used| used.into_iter().map(|shard| shard.span()).collect());
+        self.heads_in(view, spans).await
+    }
+
+    async fn heads_in(&self, view: &ReadView, spans: Vec<Span>) -> Result<Entries> {
+        let shards = shards::close(view, &spans).await?;
+        self.read(view, shards.iter().map(|shard| shard.heads_after(self.scanned)).collect()).await
     }
 
     /// Reads on in the list of the first transaction.

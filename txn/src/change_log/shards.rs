@@ -2,14 +2,17 @@
 //!
 //! Each range has a shard set aside, which lies in another range until a commit has missed it. That commit asks the meta leader to
 //! move it, and uses the global shard meanwhile. A shard outlives the range that it is named after.
+//!
+//! A commit with pinned changes waits instead, until the shard is on nodes of its range. It does not wait for the merge, which needs
+//! every replica: until then the shard is a range of its own, and follows the other one's live replicas (`placer::merge`).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::Descriptor;
 use cluster::keys::{change_log, log_shard};
 use cluster::proto::txn::request::Kind;
+use cluster::{Descriptor, Format};
 use futures::{StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;
 use storage::Ts;
@@ -71,12 +74,12 @@ impl TxnDb {
         }
     }
 
-    /// Waits until these ranges hold their shards.
+    /// Waits until the shards of these ranges can take pinned changes.
     pub(super) async fn await_shards(&self, ranges: &[RangeId]) -> Result<()> {
         ranges.iter().for_each(|range| self.request_shard(*range));
         let (mut polls, merged) = (0..MAX_POLLS, || Error::NotLeader);
         for range in ranges {
-            while Shard::held_by(&*self.ranges().get(*range).ok_or_else(merged)?).is_none() {
+            while !self.is_shard_at_home(&*self.ranges().get(*range).ok_or_else(merged)?) {
                 if self.backend.has_ended() {
                     return Err(Error::LeadershipLost);
                 }
@@ -86,6 +89,20 @@ impl TxnDb {
             }
         }
         Ok(())
+    }
+
+    /// Whether only nodes of a range store its shard, and as many as a commit in the range needs.
+    fn is_shard_at_home(&self, range: &Descriptor) -> bool {
+        let stands_in = |holder: Arc<Descriptor>| {
+            holder.slot_for() == Some(range.range)
+                && holder.replicas.iter().all(|replica| range.has_replica(replica.node))
+                && holder.voters().len() > range.voters().len() / 2
+                // A meta leader of the previous release may move it anywhere.
+                && self.format() >= Format::CURRENT
+                && !self.participant.injected.has(Bug::ShardsAwaitMerges)
+        };
+        Shard::held_by(range).is_some()
+            || self.ranges().find(&log_shard(Some(range.range)).lo).is_some_and(stands_in)
     }
 
     /// At the meta leader: whether `move_log_shards` has something to do.
@@ -105,14 +122,16 @@ impl TxnDb {
     }
 }
 
-/// Waits for all commits with changes that a view sees, and returns the shards that may have entries.
-pub(super) async fn close(view: &ReadView) -> Result<Vec<Shard>> {
-    let (db, [global, of_ranges]) = (view.db(), change_log());
+/// Waits for the commits that a view sees in the global shard and in these spans of others. Returns the shards among them that may
+/// have entries.
+pub(super) async fn close(view: &ReadView, spans: &[Span]) -> Result<Vec<Shard>> {
+    let (db, [global, _]) = (view.db(), change_log());
     if !db.participant.injected.has(Bug::PendingHeadsPassed) {
-        let close = |span| db.close_span(span, view.ts(), None);
-        futures::future::try_join(close(&global), close(&of_ranges)).await?;
+        let closes =
+            Vec::from_iter(spans.iter().chain([&global]).map(|it| db.close_span(it, view.ts(), None)));
+        stream::iter(closes).buffered(CONCURRENT_SCANS).try_collect::<()>().await?;
     }
-    search_all(view, db.parts_of(of_ranges.clone())).await
+    search_all(view, spans.iter().flat_map(|span| db.parts_of(span.clone())).collect()).await
 }
 
 /// The shards that may have entries, outside of unavailable ranges. One such range must not let the others fill their disks.

@@ -12,7 +12,7 @@ use txn_keys::cursor::Cursor;
 use super::format::{Shard, number_at, split_chunk_key, trimmed_key};
 use super::{Lsn, shards};
 use crate::db::off_thread;
-use crate::{ReadView, Result, TxnDb, TxnOptions};
+use crate::{Key, ReadView, Result, TxnDb, TxnOptions};
 
 /// A list's chunks from this number on go by a range deletion. Many of those would slow down every read of the engine.
 const FEW_CHUNKS: u64 = 16;
@@ -43,7 +43,9 @@ impl TxnDb {
                 if !removal.spans.is_empty() || !removal.versions.is_empty() {
                     self.store_trimmed_lsn(upto.into()).await?;
                 }
-                self.backend.replicate_by_key(&removal.versions, deletion).await?;
+                let removed = Box::pin(self.backend.replicate_by_key(&removal.versions, deletion));
+                let keys = [Key::from(shard.span().lo)];
+                self.unless_unavailable(&|ranges| self.range_among(ranges, &keys), removed).await??;
                 spans.extend(removal.spans);
                 rest = removal.rest;
             }

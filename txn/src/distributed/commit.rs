@@ -9,6 +9,7 @@
 //! When the answer to `Commit` is lost, so is the term, and the commit is `in_doubt`. Writes to
 //! temporary tables stay on the session's node, and are applied when the others have committed.
 
+use std::pin::pin;
 use std::sync::Arc;
 
 use cluster::NodeId;
@@ -26,6 +27,7 @@ use super::{export, wire};
 use crate::backend::QUEUE_PAUSE;
 use crate::commit::{Commit, Stamped, Work, validate_writes};
 use crate::detach::yield_once;
+use crate::outage::RangeSet;
 use crate::participant::inflight::CommitSlot;
 use crate::session::SessionState;
 use crate::{Error, Key, Result, Transaction, TxnDb, Uncancellable, unlogged};
@@ -69,7 +71,17 @@ async fn commit_logged(
     let (ts, leader) = loop {
         let Some(term) = db.peers.term() else { break commit_in_term(db, work, tag).await? };
         let probe = Probe::new(db, &work, tag);
-        match commit_in_term(db, work.clone(), tag).await {
+        let outcome = {
+            let mut attempt = pin!(commit_in_term(db, work.clone(), tag));
+            let needed = |ranges: &RangeSet| db.range_among(ranges, &work.keys);
+            let Ok(outcome) = db.unless_unavailable(&needed, &mut attempt).await else {
+                // The pins for a second attempt would stop garbage collection until the range returns.
+                drop((probe, work));
+                break attempt.await?;
+            };
+            outcome
+        };
+        match outcome {
             // Not even a conflict counts: it may be with a part of a commit that is rolled back.
             Err(error) if term.is_over() => match Box::pin(probe.outcome(db)).await {
                 Ok(Some(ts)) => break (ts, None),
@@ -159,11 +171,11 @@ pub(super) async fn serve(db: &Arc<TxnDb>, from: &Channel, request: proto::Commi
     let state = request.transaction.ok_or_else(wire::malformed)?;
     let commit = match state.large {
         None if state.writes.len() <= export::FEW_WRITES => {
-            return commit_copy(export::adopt(db, state)).await;
+            return commit_copy(export::adopt_work(db, state)).await;
         }
         None => {
             let db = db.clone();
-            yield_once().then(move |()| commit_copy(export::adopt(&db, state))).boxed()
+            yield_once().then(move |()| commit_copy(export::adopt_work(&db, state))).boxed()
         }
         // A stand-in has to be taken before the request behind this one ends it.
         Some(_) => {

@@ -40,7 +40,6 @@ use crate::backend::{Backend, Proposed, Rejected};
 use crate::commit::{Stamped, Work, validate_reads};
 use crate::injected::Bug;
 use crate::participant::inflight::CommitSlot;
-use crate::pins::Pin;
 use crate::transaction::Require;
 use crate::{Error, Key, Result, TxnDb};
 
@@ -146,8 +145,6 @@ pub(crate) struct Coordinator {
     shares: Vec<Share>,
     references: Option<Arc<References>>,
     is_writing: bool,
-    /// A rollback needs the versions below the commit, also if the meta leader has to do it.
-    _pin: Pin,
 }
 
 /// How an attempt has ended, short of an error.
@@ -243,7 +240,6 @@ impl Coordinator {
             shares,
             references: None,
             is_writing: false,
-            _pin: db.pins.pin(db.snapshot_ts()),
         }))
     }
 

@@ -127,6 +127,16 @@ impl TxnDb {
     }
 }
 
+/// As `adopt`, for what `of_work` has made. The gateway gives up its pin during an outage, so the copy validates under its own.
+pub(super) fn adopt_work(db: &Arc<TxnDb>, state: proto::Transaction) -> Result<Transaction> {
+    let (oldest, mut txn) = (Ts(state.snapshot), adopt(db, state)?);
+    if oldest > Ts::ZERO {
+        txn.gc_pin_at(oldest);
+        db.check_age(oldest)?;
+    }
+    Ok(txn)
+}
+
 /// What depends on temporary tables is left out: nobody else can have changed them.
 pub(super) fn of_work(work: Work, tag: TxnTag) -> proto::Transaction {
     let own = work.keys.iter().zip(&work.own_required).filter_map(|(key, require)| Some((key, (*require)?)));
@@ -139,7 +149,7 @@ pub(super) fn of_work(work: Work, tag: TxnTag) -> proto::Transaction {
     proto::Transaction {
         tag: tag.0,
         isolation: wire::put_isolation(work.isolation).into(),
-        snapshot: work.snapshot.unwrap_or_default().0,
+        snapshot: work.snapshot.or(work.pin.as_ref().map(|pin| pin.ts())).unwrap_or_default().0,
         required: required.collect(),
         required_spans: spans.map(wire::put_required_span).collect(),
         writes: work.keys.iter().zip(work.writes).map(|(key, write)| wire::put_write(key, write)).collect(),

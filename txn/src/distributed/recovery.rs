@@ -46,7 +46,8 @@ pub(super) struct Recovery {
     orphans: Orphans,
     /// What the gateways have been told last.
     announced: Option<Recovered>,
-    _pin: Pin,
+    /// It ends when an outage delays the recovery. The latches of the undecided commits then spare their keys alone.
+    pin: Option<Pin>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -64,7 +65,7 @@ impl Recovery {
         table.gateways().for_each(|peer| peer.notify(Kind::EndEpoch(EndEpoch { epoch })));
         db.peers.latches.fence(epoch);
         db.participant.locks.end_epoch(epoch);
-        Recovery { epoch, floor, orphans: Orphans::default(), announced: None, _pin: pin }
+        Recovery { epoch, floor, orphans: Orphans::default(), announced: None, pin: Some(pin) }
     }
 
     /// Runs steps 3 and 4 until they have come so far. The end of the lease leaves the rest to the next meta leader.
@@ -121,6 +122,7 @@ impl Recovery {
         }
         // Step 2 may have added latches since the last round.
         release(db, self.announced.insert(recovered).clone());
+        self.pin.take_if(|_| progress == Progress::Stuck);
         Ok(progress)
     }
 

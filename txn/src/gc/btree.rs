@@ -5,30 +5,29 @@
 //! below all that holds the general one back and below every view: a view that is not pinned is still good for
 //! `Limits::gc_ttl`. Only an AS OF read can lie below it, and is rejected for these tables and no others.
 //!
-//! The tree drops tombstones by itself, so no version at or below its safe point may be still to come. On the leader none is. A
-//! follower hears of the safe point in one range and may lag in another, where a large transaction's version lies behind the
-//! tombstone that covers it: so the record says how far the leader had applied each range.
+//! The tree drops tombstones by itself, so no version at or below its safe point may be still to come, unless it is exempt. On the
+//! leader none is. A follower hears of the safe point in one range and may lag in another, where a large transaction's version
+//! lies behind the tombstone that covers it: so the record says how far the leader had applied each range.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::time::Duration;
 
+use cluster::{Format, SpanSet};
 use parking_lot::Mutex;
 use storage::Ts;
 use storage::engine::{
-    ApplyState, Engine as _, RangeId, Snapshot as _, Span, btree_span, is_in_btree, reaches_btree,
+    ApplyState, Engine as _, RangeId, SafePoint, Snapshot as _, Span, btree_span, is_in_btree, reaches_btree,
 };
 use txn_keys::prefix_end;
 
 use super::sweep::WORTH_PART;
-use super::{Covered, History, record, stored};
+use super::{Covered, History, Record};
 use crate::db::off_thread;
-use crate::large::spill::Pipeline;
 use crate::pins::{Pin, Pins};
 use crate::{Error, Result, TxnDb};
 
-const SAFE_POINT: u8 = cluster::keys::UPPER_TAGS + 0x10;
 /// Garbage in one index that is worth an entry of the log: a few pages.
 const MIN_BYTES: u64 = 16 << 10;
 /// What a deleted key takes beside its row: the tombstone, and the headers of both.
@@ -141,29 +140,42 @@ impl TxnDb {
     /// As `forget_before`, and in its order.
     async fn forget_btree_before(self: &Arc<Self>, safe: Ts) -> Result<()> {
         let safe = Ts(self.btree_gc.floor.fetch_max(safe.0, SeqCst)).max(safe);
-        self.await_remote_ranges(safe).await?;
-        // The next round tries again.
-        let Some(states) = self.backend.known_states()? else { return Ok(()) };
-        let in_btree = |range: RangeId| {
-            !self.ranges().is_placed(range)
-                || self.ranges().get(range).is_some_and(|it| it.spans.meets(&btree_span()))
-        };
-        let applied_indexes = states
-            .into_iter()
-            .filter(|(range, _)| in_btree(*range))
-            .flat_map(|(range, state)| [range.0, state.applied]);
-        let row: Vec<u8> =
-            std::iter::once(safe.0).chain(applied_indexes).flat_map(u64::to_be_bytes).collect();
-        let mut pipeline = Pipeline::new(self.clone());
-        pipeline.send(record(SAFE_POINT, &row)).await?;
-        pipeline.drain().await?;
+        let Some(closed) = self.safe_point_at(safe).await? else { return Ok(()) };
+        // The indexes are read after the timestamp is closed, so that they have all versions below it.
+        let (mut exempt, mut applied_indexes) = (closed.exempt.to_vec(), vec![]);
+        let (closed, in_btree) = (SpanSet::from_iter(exempt.clone()), SpanSet::from(btree_span()));
+        for (range, state) in self.states_of_ranges()? {
+            let placed = self.ranges().get(range).filter(|known| known.is_placed());
+            let collected = placed.map(|known| known.spans.intersection(&in_btree).difference(&closed));
+            match (state, collected) {
+                (_, Some(collected)) if collected.is_empty() => {}
+                (Some(state), _) => applied_indexes.extend([range.0, state.applied]),
+                (None, Some(collected)) if self.format() >= Format::CURRENT => {
+                    exempt.extend(collected.iter().cloned());
+                }
+                // The next round tries again.
+                (None, _) => return Ok(()),
+            }
+        }
+        let safe_point = SafePoint { ts: safe, exempt: SpanSet::from_iter(exempt)[..].into() };
+        self.store(Record::BTREE.write(&safe_point, &applied_indexes)).await?;
         self.restore_btree_safe_point()
+    }
+
+    /// How far a replica of each range has to apply to show all that this node can read. `None`: that is not known now.
+    fn states_of_ranges(&self) -> Result<Vec<(RangeId, Option<ApplyState>)>> {
+        Ok(match self.backend.node().filter(|node| node.ranges().has_placed()) {
+            Some(node) => node.ranges().all().into_keys().map(|id| (id, node.known_state(id))).collect(),
+            None => {
+                self.backend.engine().ranges()?.into_iter().map(|(id, state)| (id, Some(state))).collect()
+            }
+        })
     }
 
     pub(super) fn restore_btree_safe_point(&self) -> Result<()> {
         let snapshot = self.backend.snapshot();
-        let (safe, applied_indexes) = stored(&snapshot, SAFE_POINT)?;
-        self.btree_gc.raise_floor(safe);
+        let (safe, applied_indexes) = Record::BTREE.read(&snapshot)?;
+        self.btree_gc.raise_floor(safe.ts);
         for [range, applied] in applied_indexes.as_chunks::<2>().0 {
             let (range, needed) = (RangeId(*range), ApplyState { applied: *applied, term: 0 });
             let own = snapshot.state(range)?;

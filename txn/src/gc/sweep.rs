@@ -7,12 +7,14 @@
 
 use std::sync::Arc;
 
+use cluster::SpanSet;
 use storage::engine::{Engine as _, Iter, ReadMode, Snapshot, Space, Span, WriteBatch, btree_span};
 use storage::{Ts, mvcc};
-use txn_keys::prefix_end;
+use txn_keys::span_of_prefix;
 
-use super::Covered;
+use super::{Covered, merge};
 use crate::db::off_thread;
+use crate::outage::RangeSet;
 use crate::{Result, TxnDb, distributed};
 
 /// An index is rewritten when this part of what has to be rewritten for it is garbage: a fifth.
@@ -38,6 +40,9 @@ impl TxnDb {
         let mut pending: Option<Compaction> = None;
         for span in self.candidates() {
             let Some(covered) = self.take_if_due(&span)? else { continue };
+            if self.uncollectable().1.meets(&span) {
+                self.gc.lock().deferred.entry(span.lo.clone()).or_default().add(covered);
+            }
             if covered.deletes > 0 {
                 self.remove_deleted(&span).await?;
             }
@@ -57,7 +62,7 @@ impl TxnDb {
     }
 
     /// Removes everything in these spans of keys, which nothing refers to at or above the safe point, and gives their disk
-    /// space back. Idempotent.
+    /// space back. It is idempotent, and fails for a range that is unavailable.
     pub async fn erase(self: &Arc<Self>, spans: Vec<Span>) -> Result<()> {
         if spans.is_empty() {
             return Ok(());
@@ -76,7 +81,8 @@ impl TxnDb {
                 batch.delete_range(Space::Data, &part.lo, &part.hi);
                 left.extend(txn_keys::rest(span.clone(), part.hi));
             }
-            if self.backend.replicate(route, || batch.clone()).await? {
+            let erased = Box::pin(self.backend.replicate(route, || batch.clone()));
+            if self.unless_unavailable(&|ranges| ranges.get(&route.range).copied(), erased).await?? {
                 rest = left;
             }
         }
@@ -87,11 +93,20 @@ impl TxnDb {
         off_thread(reclaim).await
     }
 
+    /// The safe point that is in the log, and the keys whose garbage cannot go by it now.
+    fn uncollectable(&self) -> (Ts, SpanSet) {
+        let (stored, unavailable) = (self.gc.lock().stored.clone(), self.unavailable_spans());
+        (stored.ts, stored.exempt.iter().chain(unavailable.iter()).cloned().collect())
+    }
+
     /// The indexes with enough garbage to be looked at, in key order.
     fn candidates(&self) -> Vec<Span> {
-        let history = self.gc.lock();
+        let (_, uncollectable) = self.uncollectable();
+        let history = &mut *self.gc.lock();
+        let freed = history.deferred.extract_if(.., |index, _| !uncollectable.meets(&span_of_prefix(index)));
+        merge(&mut history.due, freed.collect());
         let large = history.due.iter().filter(|(_, due)| due.bytes >= self.limits.gc_bytes as u64);
-        large.map(|(index, _)| Span { lo: index.clone(), hi: prefix_end(index) }).collect()
+        large.map(|(index, _)| span_of_prefix(index)).collect()
     }
 
     /// The garbage of an index, if it is worth a compaction.
@@ -121,10 +136,13 @@ impl TxnDb {
     }
 
     pub(crate) async fn remove_deleted(self: &Arc<Self>, span: &Span) -> Result<()> {
-        let (mut rest, safe) = (Some(span.clone()), self.gc.lock().stored());
-        while let Some(span) = rest.take() {
-            let (_, part) = self.backend.first_part(&span)?;
-            rest = txn_keys::rest(span, distributed::sweep::at_leader(self, part, safe).await?);
+        let (safe, uncollectable) = self.uncollectable();
+        let mut rest = SpanSet::from(span.clone()).difference(&uncollectable).to_vec();
+        while let Some(span) = rest.pop() {
+            let (route, part) = self.backend.first_part(&span)?;
+            let swept = Box::pin(distributed::sweep::at_leader(self, part, safe));
+            let needed = |ranges: &RangeSet| ranges.get(&route.range).copied();
+            rest.extend(txn_keys::rest(span, self.unless_unavailable(&needed, swept).await??));
         }
         Ok(())
     }

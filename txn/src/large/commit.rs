@@ -118,7 +118,7 @@ async fn at_leaders(db: &Arc<TxnDb>, large: &Arc<Large>, step: Step, span: Span)
     Ok(())
 }
 
-/// Rows for an unavailable range could not be resolved, which would hold up garbage collection.
+/// Rows for an unavailable range could not be resolved, which would keep the old versions of all its keys.
 fn check_available(db: &TxnDb, large: &Large) -> Result<()> {
     for range in db.unavailable_ranges().into_iter().filter_map(|range| db.ranges().get(range)) {
         for span in SpanSet::from_iter(large.spans()).intersection(&range.spans).iter() {

@@ -1,5 +1,5 @@
 //! Ends large transactions in the background, at the meta leader: has what is committed moved to the data space, and removes the
-//! spill area. Each step waits for room on the disk: garbage collection and backups cannot pass a transaction that is not resolved.
+//! spill area. Each step waits for room on the disk. Until a transaction is resolved, its keys are neither collected nor backed up.
 //! The writes for an unavailable range are moved last, so that backups can read all others meanwhile.
 
 use std::collections::BTreeMap;
@@ -179,7 +179,7 @@ pub(super) async fn remove_global(db: &Arc<TxnDb>, id: u64) -> Result<()> {
 /// All writes are moved. Returns when no reader looks into the spill area any more, on any node or under a later lease.
 async fn retire_everywhere(db: &Arc<TxnDb>, large: &Large, ts: Ts) -> Result<()> {
     // Until then a later tombstone has to stay, or the spilled write would show again.
-    let _pin = db.pins.pin(ts.prev());
+    let _pin = db.pin_late_writes(&large.spans(), ts.prev());
     let mut batch = WriteBatch::new();
     record::put(&mut batch, large, None);
     send(db, &batch).await?;

@@ -29,6 +29,7 @@ const HELD_BYTES: usize = 64;
 /// meanwhile miss nothing.
 pub(crate) fn spill<'a>(txn: &'a mut Transaction) -> BoxFuture<'a, Result<()>> {
     Box::pin(async move {
+        txn.await_pinned_shards().await?;
         let db = txn.db.clone();
         let large = spill_area_of(txn).await?;
         let spilled_locks = Arc::new(txn.spilled_locks());

@@ -16,7 +16,6 @@ use super::{CommitMetadata, Prewrite, Undone, abandon, keys_at, record, take_bac
 use crate::backend::{Proposed, Rejected};
 use crate::commit::Stamped;
 use crate::detach::detach;
-use crate::pins::Pin;
 use crate::{Error, Key, Result};
 
 struct Part {
@@ -26,12 +25,9 @@ struct Part {
 }
 
 /// Returns when the commit can no longer happen. The remaining parts are withdrawn in the background.
-pub(super) async fn abort(commit: Stamped, prewrite: Prewrite, pin: Pin) -> Result<()> {
+pub(super) async fn abort(commit: Stamped, prewrite: Prewrite) -> Result<()> {
     let (decide, decided) = oneshot::channel();
-    detach(async move {
-        let _pin = pin;
-        withdraw_all(&commit, prewrite, decide).await;
-    });
+    detach(async move { withdraw_all(&commit, prewrite, decide).await });
     decided.await.map_err(|_| Error::OutcomeUnknown)
 }
 

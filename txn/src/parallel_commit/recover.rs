@@ -95,9 +95,8 @@ struct Recovery {
 pub(crate) async fn recover(db: &Arc<TxnDb>) -> Result<()> {
     let now = || db.backend.leader().map_or(Duration::ZERO, |leader| leader.env().mono());
     let (floor, began) = (db.snapshot_ts(), now());
-    // The versions under those that are rolled back are needed.
-    let (mut recovery, pin) = (Recovery { floor, ..Recovery::default() }, db.pins.pin(db.gc_safe_point()));
-    let mut has_warned = false;
+    // A rollback needs the versions under its own. Garbage collection spares the ranges and keys that stay closed.
+    let (mut recovery, mut has_warned) = (Recovery { floor, ..Recovery::default() }, false);
     loop {
         let is_late = began + START_TIMEOUT <= now();
         match recovery.advance(db).await? {
@@ -112,7 +111,6 @@ pub(crate) async fn recover(db: &Arc<TxnDb>) -> Result<()> {
     }
     let db = db.clone();
     db.backend.clone().spawn(Box::pin(async move {
-        let _pin = pin;
         while !db.backend.is_over() && !matches!(recovery.advance(&db).await, Ok(Progress::Done)) {
             db.backend.pause(LATER_POLL).await;
         }

@@ -1,4 +1,7 @@
 //! Merges a range, the source, into another one. The source first gets the replicas of its target.
+//!
+//! A merge needs every replica. Commits wait for a shard of the change log, so a slot that cannot merge into its range gets the
+//! live replicas of that range meanwhile.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -125,6 +128,7 @@ impl Round<'_> {
     pub(super) async fn merge(&self) -> Result<bool> {
         self.begin_queued();
         self.review_sizes().await?;
+        let is_following = self.advance_slots();
         let merges = self.db.placer.merges.active.lock().clone();
         for (source, (target, failures)) in &merges {
             let both = self.db.ranges().get(*source).zip(self.db.ranges().get(*target));
@@ -137,7 +141,7 @@ impl Round<'_> {
                 false => self.db.placer.merges.active.lock().remove(source),
             };
         }
-        Ok(!merges.is_empty() || self.db.has_span_move())
+        Ok(is_following || !merges.is_empty() || self.db.has_span_move())
     }
 
     fn begin_queued(&self) {
@@ -166,9 +170,6 @@ impl Round<'_> {
             if marks != wanted {
                 self.change(&range, Change::Mark(wanted)).await?;
             }
-            if let Some(owner) = range.slot_for() {
-                self.db.request_merge(range.range, owner);
-            }
             if let Some(target) = self.successor(&range, &sizes).filter(|_| !keeps_abandoned) {
                 self.db.placer.merges.add(range.range, target);
             }
@@ -188,6 +189,37 @@ impl Round<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Takes the next step for the ranges that hold nothing but the slot of another one. Returns whether one begins to move.
+    fn advance_slots(&self) -> bool {
+        let mut has_begun = false;
+        for slot in self.placed() {
+            let owner = slot.slot_for().and_then(|owner| self.db.ranges().get(owner));
+            match owner.filter(|owner| owner.is_placed()) {
+                Some(owner) if has_live_replicas(&self.nodes, &owner) => {
+                    self.db.request_merge(slot.range, owner.range);
+                }
+                Some(owner) => has_begun |= self.follow(&slot, &owner),
+                None => {}
+            }
+        }
+        has_begun
+    }
+
+    /// Moves a slot to those replicas of its range that are live, or that it has already. Returns whether that move begins now.
+    fn follow(&self, slot: &Descriptor, owner: &Descriptor) -> bool {
+        let mut target = Target::of(owner);
+        target.voters.retain(|node| self.is_live(*node) || slot.voters().contains(node));
+        target.learners.retain(|node| self.is_live(*node));
+        let live_voters = target.voters.iter().filter(|node| self.is_live(**node)).count();
+        if owner.is_joint() || live_voters <= owner.voters().len() / 2 || target.is_reached_by(slot) {
+            return false;
+        }
+        let mut all = self.db.placer.ranges.lock();
+        let Some(status) = all.get_mut(&slot.range).filter(|it| it.moving.is_none()) else { return false };
+        super::moves::log(status.moving.insert(Move { range: slot.range, target, reason: Reason::Merge }));
+        true
     }
 
     fn keeps_abandoned(&self) -> bool {
@@ -219,7 +251,9 @@ impl Round<'_> {
             {
                 return Ok(0);
             }
-            if target.is_joint() {
+            let is_weakened =
+                |status: &RangeStatus| self.is_weakened_by_merge(&source, &status.policy, &target);
+            if target.is_joint() || all.get(&source.range).is_some_and(is_weakened) {
                 return Ok(MAX_FAILURES);
             }
             if let Some(status) = all.get_mut(&source.range).filter(|_| !wanted.is_reached_by(&source)) {

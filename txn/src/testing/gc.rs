@@ -9,7 +9,8 @@ use storage::engine::{Engine, Iter, ReadMode, Snapshot, Space};
 
 use super::{TestNode, key, table};
 use crate::{
-    Direction, Error, Isolation, KvBlock, Limits, LockMode, ReadView, Span, TxnDb, TxnOptions, WaitPolicy,
+    Direction, Error, Isolation, Key, KvBlock, Limits, LockMode, ReadView, Span, TxnDb, TxnOptions,
+    WaitPolicy,
 };
 
 const TTL: Duration = Duration::from_secs(600);
@@ -158,18 +159,22 @@ fn a_restart_finds_the_safe_point() {
 
 /// A tombstone must not go while a version that belongs below it is still in flight.
 #[test]
-fn a_large_commit_that_is_being_moved_holds_the_safe_point() {
+fn a_large_commit_that_is_being_moved_keeps_the_versions_of_its_own_keys_only() {
     let (node, db) = TestNode::start(&Limits { buffer_bytes: 1 << 10, ..limits() });
     write(&db, Some("large"));
     assert_eq!(db.gauges().large_txns, 1, "it is committed and not moved");
     for n in 10..ROWS {
         let mut small = db.begin(TxnOptions::default());
         small.delete(key(n));
+        small.put(Key::from([&storage::key::table_prefix(8, 0)[..], b"other"].concat()), "row".into());
         block_on(small.commit()).unwrap();
     }
     for n in 0..4 {
         iteration(&db, n);
     }
+    assert_eq!((db.gc_safe_point(), versions(&node.engine)), (db.snapshot_ts(), ROWS as usize - 10));
+    assert_eq!(db.gauges().collected.versions, u64::from(ROWS) - 11, "the other table is collected");
+    assert!(db.unerasable_spans().contains(&key(0)));
     node.run_jobs();
     assert_eq!(db.gauges().large_txns, 0);
     for n in 4..8 {
@@ -177,6 +182,34 @@ fn a_large_commit_that_is_being_moved_holds_the_safe_point() {
     }
     assert_eq!(rows(&db.view(db.snapshot_ts())).unwrap(), ["large"; 10]);
     assert_eq!(versions(&node.engine), 10);
+}
+
+#[test]
+fn pinned_spans_keep_their_versions_below_the_safe_point_and_through_a_restart() {
+    let (node, db) = TestNode::start(&limits());
+    write(&db, Some("one"));
+    let (spans, since) = (cluster::SpanSet::from(table()), db.snapshot_ts());
+    let pin = db.pin_spans(spans.clone(), since);
+    write(&db, Some("two"));
+    write(&db, None);
+    iteration(&db, 0);
+    iteration(&db, 1);
+    assert_eq!(db.gc_safe_point(), db.snapshot_ts());
+    drop(pin);
+
+    let (node, db) = TestNode::restart(node.engine.clone(), &limits(), node.last_ts());
+    let (pin, mut changes) = (db.pin_spans(spans.clone(), since), 0);
+    iteration(&db, 0);
+    let export = block_on(db.export(&spans, db.snapshot_ts())).unwrap();
+    let count = |_: &[u8], _: &[u8]| {
+        changes += 1;
+        Ok::<(), Error>(())
+    };
+    export.pinned_changes(&pin, count).unwrap();
+    assert_eq!(changes, 2 * ROWS);
+    drop(pin);
+    iteration(&db, 0);
+    assert_eq!(versions(&node.engine), ROWS as usize, "the exemption ends without a new safe point");
 }
 
 #[test]

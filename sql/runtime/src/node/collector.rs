@@ -3,7 +3,8 @@
 //!
 //! A DROP or TRUNCATE records the span of keys that it gave up in its own transaction (`catalog::store`).
 //! Once the safe point has passed that record nobody can read the span any more: it is erased, then the
-//! record goes. A crash in between finds the record again, and erasing twice changes nothing.
+//! record goes. A crash in between finds the record again, and erasing twice changes nothing. The record of a span
+//! that reaches into an unavailable range stays until that returns, and the rest of the span is erased meanwhile.
 
 use super::SqlNode;
 use parking_lot::Mutex;
@@ -13,7 +14,7 @@ use sql_types::Result;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::time::Instant;
-use txn::TxnOptions;
+use txn::{SpanSet, TxnOptions};
 
 /// Rounds within the time that history is retained.
 const ROUNDS: u32 = 20;
@@ -37,12 +38,12 @@ pub(super) fn start(node: &Arc<SqlNode>) {
             node.db.advance_gc(began.elapsed()).await.map(drop).map_err(txn_error)
         }),
     );
-    let not_before = Mutex::new(began);
+    let (not_before, erased) = (Mutex::new(began), Mutex::default());
     spawn(
         node,
         every(pause, Arc::downgrade(node), async move |node: Arc<SqlNode>| {
             abandon_unfinished(&node).await?;
-            erase_abandoned(&node).await?;
+            erase_abandoned(&node, &erased).await?;
             compact(&node, &not_before).await
         }),
     );
@@ -104,8 +105,9 @@ async fn abandon_unfinished(node: &SqlNode) -> Result<()> {
     txn.commit().await.map(drop).map_err(txn_error)
 }
 
-/// Erases the storage that was dropped at or below the safe point.
-async fn erase_abandoned(node: &SqlNode) -> Result<()> {
+/// Erases the storage that was dropped at or below the safe point. `erased` has the parts that are gone of the spans whose records
+/// have stayed.
+async fn erase_abandoned(node: &SqlNode, erased: &Mutex<SpanSet>) -> Result<()> {
     let db = &node.db;
     let given_up = store::abandoned(&db.view(db.gc_safe_point())).await?;
     if given_up.is_empty() {
@@ -113,11 +115,17 @@ async fn erase_abandoned(node: &SqlNode) -> Result<()> {
     }
     // A record that went in an earlier round is seen there for as long as history is retained.
     let left = store::abandoned(&db.view(db.snapshot_ts())).await?;
-    let (keys, spans): (Vec<_>, Vec<_>) = given_up.into_iter().filter(|record| left.contains(record)).unzip();
-    if spans.is_empty() {
+    let (due, unerasable) =
+        (given_up.into_iter().filter(|record| left.contains(record)), db.unerasable_spans());
+    let (waiting, whole): (Vec<_>, Vec<_>) = due.partition(|(_, span)| unerasable.meets(span));
+    let parts = SpanSet::from_iter(waiting.into_iter().map(|(_, span)| span)).difference(&unerasable);
+    let (keys, mut spans): (Vec<_>, Vec<_>) = whole.into_iter().unzip();
+    spans.extend_from_slice(&parts.difference(&erased.lock()));
+    db.erase(spans).await.map_err(txn_error)?;
+    *erased.lock() = parts;
+    if keys.is_empty() {
         return Ok(());
     }
-    db.erase(spans).await.map_err(txn_error)?;
     let mut txn = db.begin(TxnOptions::default());
     keys.into_iter().for_each(|key| txn.delete(key));
     txn.commit().await.map_err(txn_error)?;

@@ -1,6 +1,7 @@
 //! The `workload` with a change for each write. Every node follows the log meanwhile, and reads all of it again at the end.
-//! `races` has single commits.
+//! `races` has single commits, and `outages` has nodes that are down.
 
+mod outages;
 mod races;
 
 use std::collections::BTreeMap;

@@ -150,6 +150,64 @@ fn assert_healed(cluster: &mut Cluster, keys: &[Key], row: &'static str) {
     }
 }
 
+/// The safe point passes all that has been written, and the survivors remove what it lets them.
+#[track_caller]
+fn assert_collects(cluster: &mut Cluster, rows: &Rows) {
+    let (leader, global) = (cluster.meta_leader(), from_ref(&rows.global));
+    let (db, row) = (cluster.db(leader), cluster.read(leader, global).remove(0));
+    let mut txn = cluster.begin(leader);
+    txn.put(rows.global.clone(), row);
+    let written = cluster.on(leader, txn.commit()).unwrap().ts.expect("it has written");
+    for turn in 0..2 {
+        // The gateways report their oldest snapshots meanwhile.
+        cluster.run_for(500 * MS);
+        let now = Duration::from_micros(cluster.world.now) + turn * db.gc_ttl();
+        cluster.on(leader, db.advance_gc(now)).unwrap();
+    }
+    assert!(db.gc_safe_point() >= written, "garbage collection waits for the outage");
+    cluster.run_for(500 * MS);
+    for node in survivors(cluster, rows.victim) {
+        let db = cluster.db(node);
+        db.backend.engine().checkpoint().unwrap();
+        db.restore_safe_point().unwrap();
+        let older = db.backend.engine().snapshot().get_le_ts(&rows.global, written.prev(), ReadMode::Block);
+        assert_eq!(older.unwrap(), None, "node {} keeps garbage", node.0);
+    }
+}
+
+#[test]
+fn garbage_collection_passes_a_commit_that_waits_for_its_outcome() {
+    for is_at_gateway in [false, true] {
+        passes_on(NODES, seeds(12), |cluster| {
+            let (rows, leader) = (rows(cluster), cluster.meta_leader());
+            let gateway = survivors(cluster, rows.victim).into_iter().find(|node| *node != leader);
+            let node = gateway.filter(|_| is_at_gateway).unwrap_or(leader);
+            let txn = cluster.update(node, from_ref(&rows.lost), "new");
+            cluster.world.pause(rows.victim, OUTAGE);
+            let commit = cluster.spawn(node, txn.commit());
+            cluster.run_for(8 * SECOND);
+            assert_collects(cluster, &rows);
+            assert_healed(cluster, from_ref(&rows.lost), "new");
+            commit.try_recv().expect("the commit has ended").unwrap();
+        });
+    }
+}
+
+#[test]
+fn garbage_collection_spares_the_versions_under_a_commit_that_is_rolled_back_after_an_outage() {
+    passes_on(NODES, seeds(6), |cluster| {
+        let (rows, leader) = (rows(cluster), cluster.meta_leader());
+        let keys = sorted(&[&rows.healthy, &rows.lost]);
+        let txn = cluster.update(leader, &keys, "new");
+        cluster.world.pause(rows.victim, OUTAGE);
+        cluster.spawn(leader, txn.commit());
+        cluster.run_for(500 * MS);
+        fail_over(cluster, rows.victim);
+        assert_collects(cluster, &rows);
+        assert_healed(cluster, &keys, "old");
+    });
+}
+
 #[test]
 fn a_commit_that_meets_an_outage_fails_and_frees_its_other_keys() {
     for has_global_part in [false, true] {
@@ -336,8 +394,10 @@ fn a_large_transaction_moves_its_other_rows_during_an_outage() {
         assert_eq!(read_available(cluster, &rows), "new");
         let db = cluster.db(leader);
         assert_unavailable(cluster.on(leader, async { db.export(&[table()], db.now().await?).await }));
+        assert_collects(cluster, &rows);
         fail_over(cluster, rows.victim);
         assert_eq!(read_available(cluster, &rows), "new");
+        assert_collects(cluster, &rows);
         assert_healed(cluster, &rows.all(), "new");
     });
 }
@@ -433,12 +493,11 @@ fn a_gateway_withdraws_its_other_parts_when_its_commit_meets_an_outage() {
 }
 
 #[test]
-fn a_commit_that_loses_its_coordinator_and_a_range_stays_undecided_and_holds_the_safe_point() {
+fn a_commit_that_loses_its_coordinator_and_a_range_stays_undecided_and_is_exempt_from_the_safe_point() {
     passes_on(NODES, seeds(6), |cluster| {
         let (rows, leader) = (rows(cluster), cluster.meta_leader());
         let (gateway, keys) = (bystander(cluster, &rows), sorted(&[&rows.healthy, &rows.lost]));
         let (db, txn) = (cluster.db(leader), cluster.update(gateway, &keys, "new"));
-        let before = cluster.on(leader, db.now()).unwrap();
         cluster.spawn_until((gateway, rows.victim), (1, is_proposal), txn.commit());
         cluster.world.net.cut.insert((rows.victim, gateway));
         cluster.run_for(200 * MS);
@@ -450,11 +509,13 @@ fn a_commit_that_loses_its_coordinator_and_a_range_stays_undecided_and_holds_the
             cluster.write(node, from_ref(&rows.global), "new");
         }
         assert!(db.unavailable_indexes().contains(&rows.healthy));
-        for now in [Duration::ZERO, 2 * db.gc_ttl()] {
-            // It may fail for the lost range, after it has chosen its safe point.
-            drop(cluster.on(leader, db.advance_gc(now)));
+        assert_collects(cluster, &rows);
+        for node in voters(cluster, &rows.healthy) {
+            let engine = cluster.db(node).backend.engine().snapshot();
+            let read = |ts| engine.get_le_ts(&rows.healthy, ts, ReadMode::Block).unwrap();
+            let (undecided, _) = read(Ts::MAX).expect("the row is there");
+            assert!(read(undecided.prev()).is_some(), "a rollback would find no row");
         }
-        assert!(Ts::ZERO < db.gc_safe_point() && db.gc_safe_point() <= before);
         assert_healed(cluster, &rows.all(), "new");
     });
 }
