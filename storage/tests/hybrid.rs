@@ -280,7 +280,7 @@ fn the_tree_has_a_safe_point_of_its_own_and_takes_a_whole_new_content() {
     let in_btree = prefix_span(&table_prefix(BTREE_SIDS + 7, 0));
     let bytes = engine.approx_bytes(&in_btree).unwrap();
     engine.checkpoint().unwrap();
-    engine.set_btree_safe_point(Ts(5));
+    engine.set_btree_safe_point(Ts(5).into());
     engine.compact(&WHOLE).unwrap();
     assert_eq!(contents(&engine.snapshot()).0[0].len(), 5 + 1);
     assert_eq!(engine.approx_bytes(&in_btree).unwrap(), bytes / 5);

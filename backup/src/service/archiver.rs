@@ -177,7 +177,7 @@ impl Archiver {
                     let _ = timeout(IDLE_ARCHIVE_INTERVAL, self.run.ending.cancelled()).await;
                     return false;
                 }
-                Err(_) if succeeded.elapsed() > A_WHILE && self.complete.lag(&self.service) > TIMEOUT => {
+                Err(_) if succeeded.elapsed() > A_WHILE && self.complete.is_abandoned(&self.service) => {
                     return false;
                 }
                 Err(_) => {}
@@ -264,6 +264,12 @@ impl EpochWriter {
     fn lag(&self, service: &Service) -> Duration {
         let until = self.feed.as_ref().map_or(Ts::MAX, Feed::from);
         Duration::from_millis(service.db.clock().millis().saturating_sub(until.millis()))
+    }
+
+    /// Downtime does not count, because a wrong clock looks the same.
+    fn is_abandoned(&self, service: &Service) -> bool {
+        let until = self.feed.as_ref().map_or(Ts::MAX, Feed::from);
+        service.db.timeline().elapsed(until, service.db.clock()) > TIMEOUT
     }
 
     /// Whether a segment would be empty, and is not due yet.

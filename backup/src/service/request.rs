@@ -92,7 +92,7 @@ impl Service {
         let watched =
             Arc::new(Watched { request, cluster, export, spans, is_incremental, progress: Mutex::default() });
         self.watch(&watched);
-        let (location, snapshot) = (location.name(), time(ts));
+        let (location, snapshot) = (location.name(), time(self.db.timeline().time_of(ts)));
         tracing::info!(location, snapshot, "a backup begins; garbage collection waits at its snapshot");
 
         let parent = last.as_ref().map(|last| last.id.clone());
@@ -193,7 +193,7 @@ impl Watched {
             parent => parent?.flatten(),
         };
         self.is_incremental.store(parent.is_some(), Relaxed);
-        let id = BackupId::new(self.export.ts());
+        let id = BackupId::new(cluster.0.timeline().time_of(self.export.ts()));
         let manifest = Manifest {
             id: id.clone(),
             cluster: Some(self.cluster),

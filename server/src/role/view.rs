@@ -153,6 +153,11 @@ impl Cluster for View {
         self.store.disk_space()
     }
 
+    fn has_full_disk(&self) -> bool {
+        self.cluster.has_full_disk()
+            || self.cluster.followers().values().any(|it| it.is_live && it.has_full_disk)
+    }
+
     fn room_for_writes(&self) -> Option<u64> {
         let (voters, followers) =
             (self.cluster.ranges().get(cluster::keys::META)?.voters(), self.cluster.followers());

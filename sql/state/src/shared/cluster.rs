@@ -45,6 +45,11 @@ pub trait Cluster: Send + Sync {
         0
     }
 
+    /// Whether this node's disk is full, or at the meta leader that of any live node.
+    fn has_full_disk(&self) -> bool {
+        false
+    }
+
     /// At the meta leader: the bytes that can be written before commits fail for lack of disk space. `None`: that is not known,
     /// or no single disk decides it.
     fn room_for_writes(&self) -> Option<u64> {
