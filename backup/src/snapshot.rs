@@ -39,7 +39,7 @@ pub struct RestoreSnapshot {
     runs: Runs,
     /// With the timestamp of its record; the last keys first.
     dropped_spans: Vec<(Span, Ts)>,
-    /// The files lack commits of these keys, so they must not be read.
+    /// The files lack rows or commits of these keys, so they must not be read.
     omitted: SpanSet,
 }
 
@@ -66,8 +66,12 @@ impl RestoreSnapshot {
         let backups =
             plan.backups.iter().cloned().map(|backup| Stored::new(repository.clone(), backup)).collect();
         let omitted = partial::omitted(work, &repository, &plan.changes)?;
-        let base =
+        let mut base =
             RestoreSnapshot { ts: plan.ts, backups, runs: Runs::default(), dropped_spans: vec![], omitted };
+        if let Some(backup) = plan.backups.last().filter(|backup| backup.is_partial()) {
+            let unknown = || repository.damaged(&backup.rows_file(0), "it does not say what it omits");
+            base.omitted = base.header(work)?.ok_or_else(unknown)?;
+        }
         let mut spans = vec![];
         let mut note = |key: &[u8], value: &[u8]| {
             let (user, ts) = mvcc::split(key)?;
@@ -85,6 +89,15 @@ impl RestoreSnapshot {
         let runs = Runs::gather(work, &repository, &plan.changes, scratch, note)?;
         spans.sort_by_key(|(span, _)| Reverse(span.lo.clone()));
         Ok(RestoreSnapshot { runs, dropped_spans: spans, ..base })
+    }
+
+    /// What a partial backup omits.
+    fn header(&self, work: &Work) -> Result<Option<SpanSet>> {
+        let mut rows = self.rows(partial::header_span());
+        Ok(rows
+            .advance(work)?
+            .then(|| partial::parse_header(rows.versions.key(), rows.versions.value()))
+            .flatten())
     }
 
     pub fn ts(&self) -> Ts {
@@ -114,7 +127,8 @@ impl RestoreSnapshot {
 
     /// Does what `load` does, without a store.
     pub(crate) fn dry_run(&self, work: &Work) -> Result<()> {
-        let (mut rows, mut last) = (self.rows(txn::lasting()), vec![]);
+        // The rows of a partial backup are checked too.
+        let (mut rows, mut last) = (Rows { is_omitted: false, ..self.rows(txn::lasting()) }, vec![]);
         while rows.advance(work)? {
             if rows.versions.key() <= &last[..] {
                 return Err(storage::Error::Malformed { what: "merge: keys out of order" }.into());

@@ -23,6 +23,7 @@ use storage::engine::Span;
 use storage::{Ts, mvcc};
 use txn::{Export, KvBlock};
 
+use crate::archive::partial;
 use crate::manifest::Part;
 use crate::owner::require_owner;
 use crate::{BackupId, Error, Manifest, Repository, Result, Work};
@@ -70,9 +71,24 @@ pub(crate) fn write_share(
     share: &Share,
     progress: &Mutex<Progress>,
 ) -> Result<Vec<Part>> {
+    write_omitting(work, repository, (source, &SpanSet::default()), share, progress)
+}
+
+/// As `write_share`. A backup that omits some spans has a single share, and names them in a header.
+pub(crate) fn write_omitting(
+    work: &Work,
+    repository: &Repository,
+    (source, omitted): (&BackupSource<'_>, &SpanSet),
+    share: &Share,
+    progress: &Mutex<Progress>,
+) -> Result<Vec<Part>> {
     let parts = Parts::new(work, repository, source.id, share.number);
     let mut comparison =
         Comparison::new(Parent::new(work, repository, source.parent), parts, &share.keys.lo)?;
+    if !omitted.is_empty() {
+        let (key, value) = partial::header(omitted, source.export.ts());
+        comparison.add(&key, &value)?;
+    }
     let (mut pace, mut entries_read) = (Pace::new(), 0);
     let spans = SpanSet::from_iter(source.spans.iter().cloned()).intersection(&share.keys.clone().into());
     for span in spans.difference(comparison.skip(work, source, &spans)?).iter() {

@@ -3,13 +3,14 @@
 //! The archiver periodically commits its progress. Garbage collection stops at that timestamp, so the next leader finds all
 //! later versions in its engine and continues without a gap.
 //!
-//! An unavailable range stops the epoch until it returns. A partial epoch archives the other ranges meanwhile. It does not count as
-//! progress, so the complete one can catch up.
+//! An unavailable range stops the complete epoch until it returns. Partial epochs archive the other ranges during that `outage`.
+
+mod outage;
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::SpanSet;
+use cluster::{Format, SpanSet};
 use storage::Ts;
 use tokio::time::{Instant, sleep, timeout};
 use txn::{Feed, Window};
@@ -17,7 +18,7 @@ use txn::{Feed, Window};
 use super::{Run, Service, require_no_data_loss};
 use crate::archive::{self, ArchiveEpoch};
 use crate::error::wrong;
-use crate::state::{Archived, everything_else};
+use crate::state::{Archived, HexSpans, PartlyArchived, everything_else};
 use crate::{Error, OwnershipPolicy, Repository, Result, Work};
 
 const ARCHIVE_INTERVAL: Duration = Duration::from_secs(1);
@@ -40,15 +41,21 @@ struct Archiver {
     service: Arc<Service>,
     run: Arc<Run>,
     begun: Ts,
-    complete: EpochWriter,
-    partial: Option<EpochWriter>,
+    complete: ArchiveEpoch,
+    /// It writes the complete epoch, or a partial one.
+    writer: EpochWriter,
+    /// When the state last got the progress of the writer's epoch.
     remembered: Option<Instant>,
+    /// The complete epoch can never go on.
+    has_gap: bool,
 }
 
 struct EpochWriter {
     epoch: ArchiveEpoch,
     /// It is empty unless the epoch is partial.
     omitted: SpanSet,
+    /// Unavailable spans that it leaves out although it is complete, because they were dropped before its end.
+    dropped: SpanSet,
     /// `None` while a segment is written.
     feed: Option<Feed>,
     /// One that has failed. It is retried as it is, under the same names, so that tries leave no files behind.
@@ -100,7 +107,11 @@ impl Run {
             (std::mem::replace(&mut self.now.lock().archive_error, error.clone()), &self.schedule.name);
         match (before, error) {
             (None, Some(error)) => {
-                tracing::error!(schedule, error, "the archive fails; garbage collection waits for it")
+                tracing::error!(
+                    schedule,
+                    error,
+                    "the archive fails; the row versions that it lacks are retained"
+                )
             }
             (Some(_), None) => tracing::info!(schedule, "the archive has caught up"),
             _ => {}
@@ -136,9 +147,11 @@ impl Archiver {
     async fn begin(service: &Arc<Service>, run: &Arc<Run>, goes_on: bool) -> Result<Archiver> {
         let (db, mut state) = (&service.db, service.state.get());
         require_no_data_loss(db, Ts::MAX)?;
-        let known = state.scheduled(run.schedule.id).and_then(|scheduled| scheduled.archived);
+        let scheduled = state.scheduled(run.schedule.id);
+        let (known, partial) = scheduled.map(|it| (it.archived, it.partial.clone())).unwrap_or_default();
         // A build that knows no backups may have collected garbage meanwhile.
-        let parent = known.filter(|known| goes_on && known.until >= db.btree_safe_point());
+        let is_kept = |until: Ts| partial.as_ref().map_or(until, |it| it.until) >= db.btree_safe_point();
+        let parent = known.filter(|known| goes_on && is_kept(known.until));
         let lost = db.last_data_loss()?;
         let parent = parent.filter(|parent| Some(parent.begun) > lost);
         if known.is_some() && parent.is_none() {
@@ -147,11 +160,32 @@ impl Archiver {
                 "the archive has a gap, and restarts with the next backup"
             );
         }
-        let complete = EpochWriter::begin(service, run, parent, SpanSet::default()).await?;
-        let epoch = complete.epoch;
+        let (epoch, writer) = match parent {
+            None => EpochWriter::first(service, run).await.map(|writer| (writer.epoch, writer))?,
+            Some(parent) => {
+                let epoch = new_epoch(service, run, Some(parent.epoch), parent.until).await?;
+                let writer = match partial {
+                    Some(it) => {
+                        let left_out = (it.omitted.spans(), it.dropped.spans());
+                        EpochWriter::partial(service, run, (it.epoch, it.until), left_out).await?
+                    }
+                    None => {
+                        EpochWriter::open(
+                            service,
+                            (epoch, epoch.from),
+                            SpanSet::default(),
+                            SpanSet::default(),
+                        )
+                        .await?
+                    }
+                };
+                (epoch, writer)
+            }
+        };
         let (service, run, begun) =
             (service.clone(), run.clone(), parent.map_or(epoch.start, |parent| parent.begun));
-        let archiver = Archiver { service, run, begun, complete, partial: None, remembered: None };
+        let archiver =
+            Archiver { service, run, begun, complete: epoch, writer, remembered: None, has_gap: false };
         if parent.is_none() {
             archiver.remember(epoch.from).await?;
         }
@@ -162,7 +196,7 @@ impl Archiver {
     /// Until the run ends, or the epoch cannot go on. `false`: neither can its history.
     async fn run_rounds(mut self) -> bool {
         let mut succeeded = Instant::now();
-        while self.complete.feed.is_some() {
+        while self.writer.feed.is_some() && !self.has_gap {
             let (began, is_last) = (Instant::now(), self.run.ending.is_cancelled());
             let round = self.run.clone().watch(self.round()).await;
             if is_last {
@@ -177,49 +211,30 @@ impl Archiver {
                     let _ = timeout(IDLE_ARCHIVE_INTERVAL, self.run.ending.cancelled()).await;
                     return false;
                 }
-                Err(_) if succeeded.elapsed() > A_WHILE && self.complete.is_abandoned(&self.service) => {
+                Err(_) if succeeded.elapsed() > A_WHILE && self.writer.is_abandoned(&self.service) => {
                     return false;
                 }
                 Err(_) => {}
             }
             let _ = tokio::time::timeout_at(began + ARCHIVE_INTERVAL, self.run.ending.cancelled()).await;
         }
-        true
+        !self.has_gap
     }
 
     async fn round(&mut self) -> Result<()> {
-        let omitted = self.service.db.unavailable_indexes();
-        let mut partial = match self.partial.take().filter(|it| it.omitted == omitted && it.feed.is_some()) {
-            Some(partial) => partial,
-            None => match self.complete_round().await {
-                Err(Error::Txn(error)) if error.is_unavailable() => {
-                    // The round has waited for the range, which may not have counted as unavailable before.
-                    let omitted = self.service.db.unavailable_indexes();
-                    if omitted.is_empty() {
-                        return Err(Error::Txn(error));
-                    }
-                    let parent =
-                        self.service.state.get().scheduled(self.run.schedule.id).and_then(|it| it.archived);
-                    EpochWriter::begin(&self.service, &self.run, parent, omitted).await?
-                }
-                ended => return ended,
-            },
-        };
-        let written = match partial.is_idle(&self.service, &self.run) {
-            true => Ok(()),
-            false => partial.write_segment(&self.service, &self.run).await.map(drop),
-        };
-        self.run.now.lock().partial_until = partial.feed.as_ref().map(Feed::from);
-        self.partial = Some(partial);
-        written.and(wrong("a range is unavailable, so only the tables in other ranges are archived"))
+        match self.writer.epoch.is_partial {
+            true => self.partial_round().await,
+            false => self.complete_round().await,
+        }
     }
 
-    async fn complete_round(&mut self) -> Result<()> {
-        if self.remembered.is_some() && self.complete.is_idle(&self.service, &self.run) {
+    /// Writes the next segment if one is due, and commits the progress now and then.
+    async fn advance(&mut self) -> Result<()> {
+        if self.remembered.is_some() && self.writer.is_idle(&self.service, &self.run) {
             return Ok(());
         }
-        let Some(until) = self.complete.write_segment(&self.service, &self.run).await? else { return Ok(()) };
-        self.run.now.lock().archived_until = Some(until);
+        let Some(until) = self.writer.write_segment(&self.service, &self.run).await? else { return Ok(()) };
+        self.show_progress(until);
         if self.remembered.is_none_or(|remembered| remembered.elapsed() >= REMEMBER_EVERY) {
             self.remember(until).await?;
             self.remembered = Some(Instant::now());
@@ -227,38 +242,69 @@ impl Archiver {
         Ok(())
     }
 
+    fn show_progress(&self, until: Ts) {
+        let mut now = self.run.now.lock();
+        match self.writer.epoch.is_partial {
+            true => now.partial_until = Some(until),
+            false => now.archived_until = Some(until),
+        }
+    }
+
+    /// Commits that the writer's epoch has come so far, and lets garbage collection follow.
     async fn remember(&self, until: Ts) -> Result<()> {
+        let EpochWriter { epoch, omitted, dropped, .. } = &self.writer;
+        // A meta leader of the previous release would continue the complete epoch, from its engine.
+        if epoch.is_partial && self.service.db.format() < Format::CURRENT {
+            return Ok(());
+        }
         let (id, archived) =
-            (self.run.schedule.id, Archived { epoch: self.complete.epoch.start, until, begun: self.begun });
+            (self.run.schedule.id, Archived { epoch: epoch.start, until, begun: self.begun });
+        let (omitted, dropped) = (HexSpans::of(omitted), HexSpans::of(dropped));
+        let partial =
+            epoch.is_partial.then_some(PartlyArchived { epoch: epoch.start, until, omitted, dropped });
         let held = self.service.db.view(until).pinned();
-        let note = self
-            .service
-            .state
-            .change(move |state| Ok(state.scheduled(id).map(|own| own.archived = Some(archived))));
+        let note = self.service.state.change(move |state| {
+            if let Some(own) = state.scheduled(id) {
+                own.archived = if partial.is_some() { own.archived } else { Some(archived) };
+                own.partial = partial;
+            }
+            Ok(())
+        });
         note.await?;
-        self.run.now.lock().held = Some(held);
+        let mut now = self.run.now.lock();
+        now.held = Some(held);
+        if !epoch.is_partial {
+            (now.omitted, now.partial_until) = (None, None);
+        }
         Ok(())
     }
 }
 
+/// An epoch that continues another one at a timestamp, or begins a history there.
+async fn new_epoch(service: &Service, run: &Run, parent: Option<Ts>, from: Ts) -> Result<ArchiveEpoch> {
+    let base = parent.and_then(|_| service.state.get().last(&run.target).map(|last| last.ts));
+    Ok(ArchiveEpoch { start: service.db.now().await?, parent, from, base, is_partial: false })
+}
+
 impl EpochWriter {
-    async fn begin(
+    /// Follows the commits above `from`, except in the omitted and the dropped spans.
+    async fn open(
         service: &Service,
-        run: &Run,
-        parent: Option<Archived>,
+        (epoch, from): (ArchiveEpoch, Ts),
         omitted: SpanSet,
+        dropped: SpanSet,
     ) -> Result<EpochWriter> {
-        let (db, state) = (&service.db, service.state.get());
-        let spans = SpanSet::from_iter(everything_else()).difference(&omitted).to_vec();
-        let feed = db.feed(spans, parent.map(|parent| parent.until)).await?;
-        let epoch = ArchiveEpoch {
-            start: db.now().await?,
-            parent: parent.map(|parent| parent.epoch),
-            from: feed.from(),
-            base: parent.and_then(|_| state.last(&run.target)).map(|last| last.ts),
-            is_partial: !omitted.is_empty(),
-        };
-        Ok(EpochWriter { epoch, omitted, feed: Some(feed), window: None, repository: None })
+        let spans = SpanSet::from_iter(everything_else()).difference(&omitted).difference(&dropped);
+        let feed = Some(service.db.feed(spans.to_vec(), Some(from)).await?);
+        Ok(EpochWriter { epoch, omitted, dropped, feed, window: None, repository: None })
+    }
+
+    /// The first epoch of a history, which begins now.
+    async fn first(service: &Service, run: &Run) -> Result<EpochWriter> {
+        let feed = service.db.feed(everything_else(), None).await?;
+        let (epoch, (omitted, dropped)) =
+            (new_epoch(service, run, None, feed.from()).await?, Default::default());
+        Ok(EpochWriter { epoch, omitted, dropped, feed: Some(feed), window: None, repository: None })
     }
 
     fn lag(&self, service: &Service) -> Duration {

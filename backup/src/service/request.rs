@@ -1,4 +1,6 @@
-//! Runs one backup, from the request to its record in the cluster's state.
+//! Runs one backup, from the request to its record in the cluster's state. An `outage` can make it partial.
+
+mod outage;
 
 use cluster::SpanSet;
 use std::sync::Arc;
@@ -11,10 +13,11 @@ use txn::{Export, ReadView, TxnDb};
 
 use super::shares::{Channels, SharedBackup, close_timestamp};
 use super::{Service, require_no_data_loss};
+use crate::archive::partial;
 use crate::manifest::Part;
-use crate::state::{Last, Target, everything_else};
+use crate::state::{Last, Target};
 use crate::store::Location;
-use crate::take::{BackupSource, Progress, Share, check_files, complete, unchanged, write_share};
+use crate::take::{BackupSource, Progress, Share, check_files, complete, unchanged, write_omitting};
 use crate::{
     BackupId, ClusterId, Error, Manifest, OwnershipPolicy, Repository, RepositoryConfig, Result, Work,
     contents, time,
@@ -62,15 +65,17 @@ pub(super) struct Watched {
     cluster: ClusterId,
     pub(super) export: Export,
     pub(super) spans: Vec<Span>,
+    /// It is empty unless the backup is partial.
+    omitted: SpanSet,
     is_incremental: AtomicBool,
     pub(super) progress: Mutex<Progress>,
 }
 
 impl Service {
-    /// Dropping the future cancels the backup.
+    /// Dropping the future cancels the backup. It fails with `Error::Partial` after it has written one without some tables.
     pub async fn take(self: &Arc<Self>, request: TakeRequest) -> Result<Manifest> {
         let location = Location::parse(&request.place.location)?;
-        let target = Target {
+        let mut target = Target {
             location: location.identity(),
             database: request.database.as_ref().map(|only| only.oid),
         };
@@ -80,17 +85,30 @@ impl Service {
         }
         let (repository, cluster) = self.claim(&request.place, request.ownership).await?;
         require_no_data_loss(&self.db, Ts::MAX)?;
-        let epoch = self.epoch_of(&target).await;
-        let (ts, spans) = match &request.database {
-            Some(only) => (only.view.ts(), in_order(only.spans.clone())),
-            None => (self.db.now().await?, everything_else()),
+        let mut epoch = self.epoch_of(&target).await;
+        let (view, spans, omitted) = match &request.database {
+            Some(only) => (only.view.clone(), in_order(only.spans.clone()), SpanSet::default()),
+            None => {
+                let view = self.db.view(self.db.now().await?).pinned();
+                let (spans, omitted) = self.readable_spans(view.ts()).await?;
+                (view, spans.to_vec(), omitted)
+            }
         };
+        let (ts, is_partial) = (view.ts(), !omitted.is_empty());
+        if is_partial {
+            (target.database, epoch) = (Some(outage::PARTIAL), None);
+        }
         let lost = self.db.last_data_loss()?;
         let last = self.state.get().last(&target).cloned();
-        let last = last.filter(|last| request.incremental && last.ts <= ts && Some(last.ts) > lost);
+        let incremental = match &last {
+            Some(last) if is_partial => self.is_partial_incremental(&request, last, ts)?,
+            _ => request.incremental,
+        };
+        let last = last.filter(|last| incremental && last.ts <= ts && Some(last.ts) > lost);
         let (export, is_incremental) = (self.db.export(&spans, ts).await?, AtomicBool::new(last.is_some()));
+        let progress = Mutex::default();
         let watched =
-            Arc::new(Watched { request, cluster, export, spans, is_incremental, progress: Mutex::default() });
+            Arc::new(Watched { request, cluster, export, spans, omitted, is_incremental, progress });
         self.watch(&watched);
         let (location, snapshot) = (location.name(), time(self.db.timeline().time_of(ts)));
         tracing::info!(location, snapshot, "a backup begins; garbage collection waits at its snapshot");
@@ -100,7 +118,7 @@ impl Service {
             run.catch_up(ts).await;
         }
         let (mut followers, db) = (self.followers.lock().clone(), self.db.clone());
-        followers.retain(|_, channel| db.ranges().has_placed() && !channel.is_closed());
+        followers.retain(|_, channel| db.ranges().has_placed() && !is_partial && !channel.is_closed());
         let write =
             move |work: &Work| watched.write(work, &Arc::new(repository), (parent, epoch), (&db, &followers));
         let backup = Work::run(write).await?;
@@ -113,6 +131,9 @@ impl Service {
                 Ok(())
             })
             .await?;
+        if is_partial {
+            return Err(Error::Partial { id: backup.id });
+        }
         let (id, incremental) = (&backup.id.0, backup.parent.is_some());
         tracing::info!(
             location,
@@ -168,12 +189,12 @@ impl Service {
         running.push(Arc::downgrade(watched));
     }
 
-    /// The epoch of the target's archive, if it has one; waits for its first segment, which `verify` looks for.
+    /// The epoch of the target's archive, if it has one that is complete so far. It waits for the first segment, which `verify` looks for.
     async fn epoch_of(&self, target: &Target) -> Option<Ts> {
         let run = self.archiving_to(target)?;
         let (start, _) = run.await_epoch().await?;
         run.catch_up(start).await;
-        Some(start)
+        run.now.lock().omitted.is_none().then_some(start)
     }
 }
 
@@ -199,7 +220,10 @@ impl Watched {
             cluster: Some(self.cluster),
             ts: self.export.ts(),
             parent: parent.as_ref().map(|parent| parent.id.clone()),
-            database: self.request.database.as_ref().map(|only| only.name.clone()),
+            database: match &self.request.database {
+                Some(only) => Some(only.name.clone()),
+                None => (!self.omitted.is_empty()).then(|| partial::SCOPE.to_owned()),
+            },
             epoch: epoch.map(|start| start.0),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             entries_read: None,
@@ -258,10 +282,10 @@ impl Watched {
             parent: parent.as_ref(),
             unchanged: &unchanged,
         };
-        write_share(
+        write_omitting(
             work,
             repository,
-            &source,
+            (&source, &self.omitted),
             &Share { number: 0, keys: Span { lo: vec![], hi: vec![] } },
             &self.progress,
         )

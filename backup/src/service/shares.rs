@@ -149,9 +149,12 @@ impl SharedBackup {
     }
 }
 
-/// Waits a while for ranges that are between two leaders.
+/// Waits a while for ranges that are between two leaders, but not for one that is unavailable.
 pub(super) async fn close_timestamp(db: &TxnDb, ts: Ts) -> Result<Option<ClosedTimestamp>> {
     for _ in 0..CLOSE_ATTEMPTS {
+        if !db.unavailable_indexes().is_empty() {
+            break;
+        }
         if let Some(closed) = db.close_timestamp(ts).await? {
             return Ok(Some(closed));
         }

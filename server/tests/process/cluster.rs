@@ -12,6 +12,7 @@ mod history;
 mod log;
 mod members;
 mod nodes;
+mod outages;
 mod placement;
 mod prepared;
 mod remote_rows;
