@@ -150,13 +150,13 @@ fn assert_healed(cluster: &mut Cluster, keys: &[Key], row: &'static str) {
     }
 }
 
-/// The safe point passes all that has been written, and the survivors remove what it lets them.
+/// The safe point passes all that has been written, and the survivors remove the garbage of a table that no other commit writes.
 #[track_caller]
 fn assert_collects(cluster: &mut Cluster, rows: &Rows) {
-    let (leader, global) = (cluster.meta_leader(), from_ref(&rows.global));
-    let (db, row) = (cluster.db(leader), cluster.read(leader, global).remove(0));
-    let mut txn = cluster.begin(leader);
-    txn.put(rows.global.clone(), row);
+    let leader = cluster.meta_leader();
+    let (db, row) = (cluster.db(leader), Key::from([&storage::key::table_prefix(9, 0)[..], b"row"].concat()));
+    cluster.write(leader, from_ref(&row), "old");
+    let txn = cluster.update(leader, from_ref(&row), "new");
     let written = cluster.on(leader, txn.commit()).unwrap().ts.expect("it has written");
     for turn in 0..2 {
         // The gateways report their oldest snapshots meanwhile.
@@ -170,7 +170,7 @@ fn assert_collects(cluster: &mut Cluster, rows: &Rows) {
         let db = cluster.db(node);
         db.backend.engine().checkpoint().unwrap();
         db.restore_safe_point().unwrap();
-        let older = db.backend.engine().snapshot().get_le_ts(&rows.global, written.prev(), ReadMode::Block);
+        let older = db.backend.engine().snapshot().get_le_ts(&row, written.prev(), ReadMode::Block);
         assert_eq!(older.unwrap(), None, "node {} keeps garbage", node.0);
     }
 }
