@@ -14,6 +14,8 @@
 //! | replica | varint ×2, 1 | node, replica id (never used again), role: 0 voter, 1 learner, 2 incoming, 3 outgoing |
 //! | placed | varint ×2 | format 4 only: the range that it is frozen for or 0, and 1 if it has been large |
 
+use std::collections::BTreeSet;
+
 use raft::eraftpb::{ConfChangeType, ConfChangeV2, ConfState};
 use storage::engine::batch::{get_varint, put_varint};
 use storage::engine::{AnySnapshot, RangeId, Span, WriteBatch};
@@ -124,6 +126,11 @@ impl Descriptor {
 
     /// This range after it has taken all keys of `source`.
     pub(crate) fn merged(self, source: &Descriptor) -> Descriptor {
+        assert_eq!(
+            source.frozen_for(),
+            Some(self.range),
+            "only a range that is frozen for this one merges into it"
+        );
         let spans = self.spans.iter().chain(source.spans.iter()).cloned().collect();
         Descriptor { spans, version: self.version.max(source.version) + 1, ..self }
     }
@@ -265,6 +272,9 @@ impl Descriptor {
     }
 
     pub(crate) fn put(&self, batch: &mut WriteBatch) {
+        assert!(!self.spans.is_empty() && !self.voters().is_empty(), "a range has keys and voters: {self:?}");
+        let nodes = BTreeSet::from_iter(self.replicas.iter().map(|replica| replica.node));
+        assert_eq!(nodes.len(), self.replicas.len(), "a node has one replica of a range at most: {self:?}");
         keys::put(batch, keys::descriptor(self.range), &self.encode());
     }
 

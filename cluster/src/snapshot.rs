@@ -23,6 +23,7 @@ use storage::engine::{
 use storage::kvf::{KvfReader, KvfWriter};
 use storage::vfs::{Vfs, read_file, replace_file};
 
+use crate::keys::META;
 use crate::limits::SNAPSHOT_CHUNK_BYTES;
 use crate::{Descriptor, Ranges, Result, SpanSet};
 
@@ -153,6 +154,7 @@ impl Inbox {
 
     /// After this call the installation cannot be aborted.
     pub(crate) fn decide(&self, applied_indexes: &AppliedIndexes) -> Result<()> {
+        assert!(applied_indexes.iter().any(|(range, _)| *range == META), "a snapshot brings the meta range");
         let mut bytes = encode_applied_indexes(applied_indexes);
         bytes.extend_from_slice(&crc32c::crc32c(&bytes).to_le_bytes());
         Ok(replace_file(&*self.vfs, &self.dir.join(MARKS), &bytes)?)

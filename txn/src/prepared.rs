@@ -136,6 +136,7 @@ impl Transaction {
     /// Commits a detached transaction, to which more may have been written since its `serialized`. After an error it is as the
     /// serialized state has it, and all the time it has held its locks. `Error::OutcomeUnknown`: it may have happened.
     pub async fn commit_detached(&mut self, serialized: &[u8]) -> Result<Commit> {
+        assert!(self.keeps_locks, "a prepared transaction holds its locks until it has committed");
         // A state that an older build has stored may require spans. No lock keeps their rows from being deleted.
         self.required_spans.clear();
         // An attempt under an earlier lease may have been rolled back.

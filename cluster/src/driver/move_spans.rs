@@ -108,7 +108,10 @@ impl<W> Driver<W> {
     pub(super) fn moved(&self, target: RangeId, command: &MoveSpans) -> Result<Moved> {
         let malformed = storage::Error::Malformed { what: "move of spans outside of their range" };
         let (source, target) = (self.descriptor(command.source.range)?, self.descriptor(target)?);
-        Ok(Moved(source.cede(&command.spans, &target).ok_or(malformed)?.into()))
+        let after: [Descriptor; 2] = source.cede(&command.spans, &target).ok_or(malformed)?.into();
+        let keys = |both: [&Descriptor; 2]| SpanSet::from_iter(both.iter().flat_map(|it| it.spans.to_vec()));
+        assert_eq!(keys(after.each_ref()), keys([&source, &target]), "a move neither drops nor adds keys");
+        Ok(Moved(after))
     }
 
     /// The engine holds both descriptors.

@@ -44,7 +44,9 @@ impl Halves {
 impl<W> Driver<W> {
     pub(super) fn halves(&self, range: RangeId, split: &Split) -> Result<Halves> {
         let malformed = storage::Error::Malformed { what: "split outside of a range's spans" };
-        let (parent, child) = self.descriptor(range)?.split(&split.at, split.child).ok_or(malformed)?;
+        let whole = self.descriptor(range)?;
+        let (parent, child) = whole.split(&split.at, split.child).ok_or(malformed)?;
+        assert_eq!(whole.spans.difference(&child.spans), parent.spans, "each key stays in exactly one half");
         let mut birth = child.stored();
         split.term.inspect(|term| Fence::of_term(*term).put(&mut birth, child.range));
         Ok(Halves { birth, parent, child })

@@ -75,6 +75,7 @@ impl Target {
             return change(ConfChangeTransition::Explicit, incoming.chain(outgoing).collect());
         }
         let gone = range.replicas.iter().find(|replica| !self.contains(replica.node))?;
+        assert_eq!(gone.role, Role::Learner, "a voter leaves only by joint consensus");
         change(ConfChangeTransition::Auto, vec![single(ConfChangeType::RemoveNode, &gone.node)])
     }
 }

@@ -50,6 +50,8 @@ pub(crate) fn owner(user_key: &[u8]) -> Option<u64> {
 }
 
 pub(crate) fn put(batch: &mut WriteBatch, large: &Large, committed: Option<Ts>) {
+    // Its id is a timestamp, and a zero would be read as a record without a commit.
+    assert!(committed.is_none_or(|ts| ts.0 > large.id), "a large transaction commits after it has begun");
     let keys: Vec<Vec<u8>> = match large.layout {
         Layout::Global => {
             large.spans().into_iter().flat_map(|Span { lo, hi }| [lo, hi[..hi.len() - 1].to_vec()]).collect()

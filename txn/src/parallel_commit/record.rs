@@ -57,6 +57,9 @@ fn put(batch: &mut WriteBatch, primary: RangeId, ts: Ts, record: &[u8]) {
 }
 
 pub(super) fn put_staged(batch: &mut WriteBatch, metadata: &CommitMetadata, keys: &[Key], epoch: u32) {
+    // Recovery counts the intents, and would find none under a key of the primary's part.
+    assert!(metadata.intents.is_sorted_by(|a, b| a < b), "each part has an intent of its own");
+    assert!(keys.iter().all(|key| metadata.intents.binary_search(key).is_err()), "the primary has no intent");
     let mut record = vec![STAGED];
     put_keys(&mut record, keys);
     put_keys(&mut record, &metadata.intents);

@@ -62,6 +62,8 @@ impl<W> Driver<W> {
                 self.doom(range);
             }
             self.remove_doomed()?;
+            let mut others = self.placed.directory.own().values().filter(|own| own.range != reset.range);
+            assert!(!others.any(|own| overlaps(own)), "the replicas of a node never overlap");
             self.install_reset(&reset)?;
         }
         Ok(())
