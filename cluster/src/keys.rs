@@ -15,6 +15,8 @@
 //! | `0x02 · 1 u64 BE · 0x19` | timestamp of the last recovery from one node, even to a consistent earlier state, u64 BE |
 //! | `0x02 · 1 u64 BE · 0x1a` | the progress of a `rotation` |
 //! | `0x02 · 1 u64 BE · 0x1b` | the epochs of gateways that may resume: `StoredEpochs` of `txn.proto` |
+//! | `0x02 · 1 u64 BE · 0x1f` | timestamp of the last recovery from one node that may have torn commits, u64 BE |
+//! | `0x02 · 1 u64 BE · 0x20` | the `timeline` |
 //!
 //! Each is stored as the one version at `Ts::ZERO` (`storage::mvcc`), written in place: replicated
 //! state that is not multi-version, under a key that engines can treat like any other.
@@ -60,6 +62,8 @@ const DATA_LOSS: u8 = 0x18;
 const RECOVERED_ALONE: u8 = 0x19;
 const ROTATION: u8 = 0x1a;
 const EPOCHS: u8 = 0x1b;
+const TORN_RECOVERY: u8 = 0x1f;
+const TIMELINE: u8 = 0x20;
 /// First tag byte of range-local keys that the layer above names.
 pub const UPPER_TAGS: u8 = 0x80;
 
@@ -190,12 +194,20 @@ pub(crate) fn tso_limit() -> Vec<u8> {
     range_local(META, TSO_LIMIT)
 }
 
+pub(crate) fn timeline() -> Vec<u8> {
+    range_local(META, TIMELINE)
+}
+
 pub(crate) fn data_loss() -> Vec<u8> {
     range_local(META, DATA_LOSS)
 }
 
 pub(crate) fn recovered_alone() -> Vec<u8> {
     range_local(META, RECOVERED_ALONE)
+}
+
+pub(crate) fn torn_recovery() -> Vec<u8> {
+    range_local(META, TORN_RECOVERY)
 }
 
 pub(crate) fn allocator(name: &str) -> Vec<u8> {

@@ -94,7 +94,7 @@ async fn recover(endpoint: &Endpoint, lost_nodes: Vec<NodeId>, accepts_loss: boo
             (true, 0) => {
                 print("Done. The lost nodes are being decommissioned: see phantomdb cluster status\n");
                 print(
-                    "REINDEX the tables above before they take writes: their indexes may not match their rows.\n",
+                    "The indexes above, and those of the tables above, are invalid until the server has rebuilt them. It also validates their foreign keys.\n",
                 );
             }
             (true, _) => continue,

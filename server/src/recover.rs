@@ -69,7 +69,7 @@ pub fn run(options: &Recover) -> Result<(), StartError> {
         log,
         handler: Arc::new(NoHandler),
         env,
-        tso,
+        tso: tso.clone(),
         network,
         reserve: None,
         injected: None,
@@ -79,7 +79,9 @@ pub fn run(options: &Recover) -> Result<(), StartError> {
         print(&format!("The catalog cannot be read, so this report names no tables: {error}\n"));
         vec![]
     });
-    print(&report(node, &driver.survey().map_err(failed)?, &catalogs));
+    let mut recovery = driver.survey().map_err(failed)?;
+    recovery.known_until = tso.cluster_clock().timeline().time_of(recovery.known_until);
+    print(&report(node, &recovery, &catalogs));
     if !options.accept_data_loss {
         print(
             "Nothing was changed. Run this on every node that is left, and add --accept-data-loss on the one that knows most.\n",
@@ -105,7 +107,7 @@ fn report(node: NodeId, recovery: &Recovery, catalogs: &[Arc<CatalogSnapshot>]) 
     let torn = match recovery.data_ranges {
         0 | 1 => "",
         _ => {
-            "may tear    the last transactions: each range keeps what it has. Check constraints and run REINDEX\n"
+            "may tear    the last transactions: each range keeps what it has. The node rebuilds all indexes and validates all foreign keys\n"
         }
     };
     let losses = [("all rows", &recovery.lost), ("the newer rows", &recovery.outdated)];

@@ -11,7 +11,8 @@
 //!
 //! Files:
 //! - `lifecycle`: the session itself; `role`: who it acts as; `alone`: transactions of the server itself;
-//!   `migration`: those that convert the data of older releases; `serialize`: the state for session migration.
+//!   `migration`: those that convert the data of older releases; `repair`: those that follow a recovery with data loss;
+//!   `serialize`: the state for session migration.
 //! - `simple`, `extended`, `call`, `copy`: the protocols. `statements`, `portals`: what they keep by name.
 //! - `execute`: from a statement to its rows, with `plan_cache` and `shared_plans`, `admission` (its queue), `tables` (their
 //!   locks) and `job`; `run`: values on the wire. `shipping`: the same on a follower.
@@ -42,6 +43,7 @@ pub(crate) mod migration;
 mod plan_cache;
 pub mod portals;
 mod quick_runs;
+pub(crate) mod repair;
 pub mod retry;
 mod role;
 pub mod run;

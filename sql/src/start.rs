@@ -1,6 +1,6 @@
 //! Puts the layers of a node together.
 
-use crate::session::migration;
+use crate::session::{migration, repair};
 use crate::{commit_mark, distributed, replication};
 use futures::future::BoxFuture;
 use sql_ddl::jobs;
@@ -18,9 +18,11 @@ pub fn start(db: Arc<TxnDb>, options: SqlOptions) -> BoxFuture<'static, Result<A
         let node = SqlNode::load(db, options, engine).await?;
         migration::before_gateways(&node).await;
         distributed::resume_gateways(&node).await?;
+        jobs::invalidate::after_torn_recovery(&node).await?;
         migration::at_start(&node).await?;
         replication::retention::start(&node).await?;
         jobs::start(&node);
+        repair::start(&node);
         sql_batch::columnar::start(&node)?;
         analyze::automatic::start(&node);
         commit_mark::start(&node);

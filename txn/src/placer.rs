@@ -6,7 +6,10 @@
 //! 3. `merge`s ranges: small neighbours, empty ones without a table, and new storage into the range of its table group.
 //!
 //! Nothing here outlives the lease. The next one plans again from the descriptors.
+//!
+//! A range that has lost its majority is beyond the placer. `data_loss` tells what an operator's reset of it affects.
 
+mod data_loss;
 mod divide;
 mod merge;
 mod moves;
@@ -252,7 +255,10 @@ impl Round<'_> {
         let (loads, gateways) = (self.db.range_loads(), self.db.leaders());
         let view = |descriptor: Arc<Descriptor>| {
             let status = all.get(&descriptor.range)?;
-            let is_pinned = merging.contains(&descriptor.range) || descriptor.frozen_for().is_some();
+            // A slot that is on its way to its range follows the replicas of that range (`merge`).
+            let is_pinned = merging.contains(&descriptor.range)
+                || descriptor.frozen_for().is_some()
+                || descriptor.slot_for().is_some_and(|owner| all.contains_key(&owner));
             let target = status.moving.as_ref().map(|it| it.target.clone());
             let target = target.or(is_pinned.then(|| Target::of(&descriptor)));
             Some(RangeView {

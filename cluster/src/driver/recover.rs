@@ -107,6 +107,7 @@ impl<W> Driver<W> {
             }
             if range == META && may_tear {
                 keys::put(&mut batch, keys::data_loss(), &known_until.to_be_bytes());
+                keys::put(&mut batch, keys::torn_recovery(), &known_until.to_be_bytes());
             }
             for mut member in self.shared.members.present().into_iter().filter(|_| range == META) {
                 member.state =

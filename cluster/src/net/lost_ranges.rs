@@ -14,7 +14,7 @@ use super::{Net, Rejection};
 use crate::descriptor::Role;
 use crate::driver::Change;
 use crate::members::MemberState;
-use crate::placement::Condition;
+use crate::placement::{Condition, NodeView};
 use crate::{Descriptor, Leader, NodeId};
 
 /// Of one request. Each takes a round trip and a checkpoint.
@@ -51,6 +51,8 @@ impl Net {
             }
             if !lost.is_empty() {
                 leader.record_data_loss().await.map_err(later)?;
+                let host = self.host.get().ok_or_else(|| later("the leader is still starting"))?;
+                host.prepare_reset(ranges.clone()).await.map_err(later)?;
             }
             try_join_all(
                 ranges.iter().zip(&lost).map(|(range, lost)| reset(leader, range, lost.survivor.map(NodeId))),
@@ -109,9 +111,18 @@ async fn survivor(
     tokio::task::spawn_blocking(ask_all).await.map_err(later)?
 }
 
+/// The node that takes a range without a survivor. New rows arrive at once, so a node in one of the range's regions comes first.
+fn stand_in(nodes: &[NodeView], range: &Descriptor) -> Option<NodeId> {
+    let is_abroad = |node: &NodeView| {
+        !nodes.iter().any(|lost| range.has_replica(lost.id) && lost.locality.region == node.locality.region)
+    };
+    let live = nodes.iter().filter(|node| node.condition == Condition::Live);
+    live.min_by_key(|node| is_abroad(node)).map(|node| node.id)
+}
+
 async fn reset(leader: &Leader, range: &Descriptor, survivor: Option<NodeId>) -> Result<(), Rejection> {
-    let live = leader.node_views().into_iter().find(|node| node.condition == Condition::Live);
-    let node = survivor.or(live.map(|node| node.id)).ok_or_else(|| later("no node can take a range"))?;
+    let node = survivor.or_else(|| stand_in(&leader.node_views(), range));
+    let node = node.ok_or_else(|| later("no node can take a range"))?;
     leader.change(range, Change::Reset(node)).await.map_err(later)?;
     let is_reset = async {
         while leader.ranges().get(range.range).is_some_and(|now| now.version == range.version) {

@@ -241,6 +241,12 @@ impl Leader {
         Ok(alone.max(self.last_data_loss()?))
     }
 
+    /// The last recovery from one node that has left each of several ranges as far as its own log went. Any two keys may disagree
+    /// since then.
+    pub fn last_torn_recovery(&self) -> storage::Result<Option<Ts>> {
+        Ok(keys::get_u64(&self.engine().snapshot(), &keys::torn_recovery())?.map(Ts))
+    }
+
     /// Takes `count` ids that nobody has taken before from the replicated allocator `name`, which
     /// begins at `first`. Ids taken and not used are lost. One raft round.
     pub async fn allocate_ids(&self, name: &str, first: u64, count: u64) -> Result<Range<u64>> {

@@ -21,7 +21,7 @@
 //! - `catalog_write`: UPDATE and DELETE on system catalogs.
 //! - `large_object`: what these statements do to large objects.
 //! - `template`: copies of databases; `restore`: databases and tables from backups; `duplicate`: what the two share.
-//! - `migrate`: converts the data of older releases.
+//! - `migrate`: converts the data of older releases. `repair`: rebuilds and validates after a recovery with data loss.
 //! - `temporary`: the session's own schema. `saga`: names, owners and privileges of sagas.
 
 mod absent;
@@ -74,11 +74,12 @@ mod publication;
 mod range;
 mod rename;
 mod renamed_type;
+pub mod repair;
 mod respell;
 mod restore;
 mod retype;
 mod rewrite;
-mod role;
+pub mod role;
 mod routine;
 mod row_value;
 mod rule;

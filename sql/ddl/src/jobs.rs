@@ -15,10 +15,14 @@
 //!
 //! A job that fails removes what it has built. One whose session ends, or whose node stops, goes on by itself: `Jobs` finds a
 //! driver for every job that has none. Between two blocks a job can be paused, and holds no lock then (`control`).
+//!
+//! A job has no session, and changes the catalog by a `catalog_txn`. So does `invalidate`, which marks what a recovery has damaged.
 
 mod backfill;
 mod build;
+mod catalog_txn;
 mod control;
+pub mod invalidate;
 mod publish;
 mod shadow_table;
 pub(crate) mod vector_index;

@@ -94,6 +94,20 @@ pub(crate) fn of_epoch(stored: &WriteBatch, epoch: u32, floor: Ts) -> Result<Wri
     Ok(own)
 }
 
+/// The keys of those parts among some records and intents whose commits have their record in one of the chosen ranges.
+pub(crate) fn keys_with_record_in(
+    stored: &WriteBatch,
+    is_chosen: impl Fn(RangeId) -> bool,
+) -> Result<Vec<Key>> {
+    let mut keys = vec![];
+    for op in stored.iter() {
+        if let Some((_, entry)) = Entry::read(op)?.filter(|((primary, _), _)| is_chosen(*primary)) {
+            keys.extend(entry.into_keys());
+        }
+    }
+    Ok(keys)
+}
+
 /// The timestamp and the keys of each part that some records and intents name.
 pub(crate) fn parts(stored: &WriteBatch) -> Result<Vec<(Ts, Vec<Key>)>> {
     let entries = stored.iter().filter_map(|op| Entry::read(op).transpose());

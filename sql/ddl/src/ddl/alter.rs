@@ -381,7 +381,7 @@ async fn drop_key(
 
 /// VALIDATE CONSTRAINT: the rows that were there before a NOT VALID foreign key are checked. Writers have enforced it since,
 /// and go on meanwhile.
-async fn validate_key(cx: &mut ExecContext<'_>, oid: Oid, name: &str) -> Result<()> {
+pub(super) async fn validate_key(cx: &mut ExecContext<'_>, oid: Oid, name: &str) -> Result<()> {
     let mut table = index::current(cx, oid)?;
     if let Some(at) = table.foreign_keys.iter().position(|key| key.name == name) {
         if table.foreign_keys[at].not_enforced {

@@ -215,6 +215,7 @@ pub(super) fn lookup_key(
     }
     let index = parent.indexes.iter().find(|i| i.oid == index);
     let index = index.ok_or_else(|| SqlError::internal("foreign key without its unique index"))?;
+    index.reject_stale_constraint()?;
     let mut out = index.search_key();
     for part in &index.parts {
         let Some(column) = part.column() else {

@@ -216,10 +216,13 @@ impl IndexCodec {
         row_suffix: &[u8],
         eval: &EvalContext<'_>,
     ) -> Result<Entries> {
-        match &self.refusal {
-            None => self.entries(values, row_suffix, eval),
-            Some(error) => Err(error.clone()),
-        }
+        self.reject_stale_constraint()?;
+        self.entries(values, row_suffix, eval)
+    }
+
+    /// Fails with 55000 if it enforces a constraint, but cannot tell which keys exist.
+    pub fn reject_stale_constraint(&self) -> Result<()> {
+        self.refusal.as_ref().map_or(Ok(()), |error| Err(error.clone()))
     }
 
     /// Whether a row meets the predicate, if there is one.

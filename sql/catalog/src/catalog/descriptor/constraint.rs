@@ -65,6 +65,9 @@ pub struct ForeignKey {
     /// PERIOD: the referenced rows with equal other columns must together cover the range in the last column.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_period: bool,
+    /// A recovery with data loss has made it `not_valid`, and the server has yet to check its rows.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_validation: bool,
 }
 
 impl ForeignKey {

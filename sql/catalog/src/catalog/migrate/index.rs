@@ -2,7 +2,7 @@
 //!
 //! Each release gave entries to more access methods, and added a flag to tell its indexes from the earlier ones. The flags are still
 //! written, because a1e1434e reads them during a rolling upgrade. An index that lacks some is correct, and writers maintain the
-//! entries that it has. An index that `is_stale` may have wrong entries.
+//! entries that it has. An index that `is_stale` may have wrong entries, because of its version or because a recovery has lost data.
 //!
 //! | `expression_version` | Written by | Entries |
 //! |---|---|---|
@@ -35,6 +35,9 @@ pub struct IndexFormat {
     stores_included: bool,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     has_segments: bool,
+    /// A recovery has lost commits of its entries or of its table's rows.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_damaged: bool,
 }
 
 impl Default for IndexFormat {
@@ -61,6 +64,7 @@ impl IndexFormat {
             collation_keys: false,
             stores_included,
             has_segments: kind == IndexKind::Segments,
+            is_damaged: false,
         }
     }
 
@@ -88,6 +92,16 @@ impl IndexFormat {
     pub fn is_covering(self) -> bool {
         self.stores_included
     }
+
+    /// Whether a recovery with data loss may have left its entries at odds with the rows. Any rebuild gives it a new format.
+    pub fn is_damaged(self) -> bool {
+        self.is_damaged
+    }
+
+    /// Returns the format with that mark.
+    pub fn damaged(self) -> IndexFormat {
+        IndexFormat { is_damaged: true, ..self }
+    }
 }
 
 impl IndexDescriptor {
@@ -99,13 +113,23 @@ impl IndexDescriptor {
     /// Returns the same index, with the record that its entries are right.
     pub fn migrated(self) -> IndexDescriptor {
         let format = IndexFormat::new(self.method, self.kind(), self.format.is_covering());
+        let format = IndexFormat { is_damaged: self.format.is_damaged, ..format };
         IndexDescriptor { format: format.collated(self.format.is_collated()), ..self }
     }
 }
 
 impl CatalogSnapshot {
-    /// Whether an older release may have given an index other entries than this one would. Queries do not read such an index.
+    /// Whether an index may have other entries than its rows would get now. Queries do not read such an index.
     pub fn is_stale(&self, index: &IndexDescriptor) -> bool {
+        index.format.is_damaged || self.has_older_entries(index)
+    }
+
+    /// Whether an index is stale, or its part in any partition is.
+    pub fn has_stale_part(&self, index: &IndexDescriptor) -> bool {
+        self.is_stale(index) || self.index_parts(index).any(|part| self.has_stale_part(part))
+    }
+
+    fn has_older_entries(&self, index: &IndexDescriptor) -> bool {
         if !index.is_unmigrated() || !index.has_entries() {
             return false;
         }
@@ -129,11 +153,17 @@ impl CatalogSnapshot {
     pub fn stale_constraint(&self, index: &IndexDescriptor) -> Option<SqlError> {
         ((index.unique || !index.exclusion.is_empty()) && self.is_stale(index)).then(|| {
             let message = format!("index \"{}\" is invalid until it is rebuilt", index.name);
-            SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
-                .with_detail(
+            let (detail, hint) = match index.format.is_damaged {
+                true => (
+                    "The cluster was recovered with data loss, so it could miss a conflicting row.",
+                    "The server rebuilds it by itself. If its log shows that this has failed, remove the cause and run REINDEX.",
+                ),
+                false => (
                     "An older version of the server has built it, and it could miss a conflicting row.",
-                )
-                .with_hint("The server log shows what the migration has met. Remove that, then run REINDEX.")
+                    "The server log shows what the migration has met. Remove that, then run REINDEX.",
+                ),
+            };
+            SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message).with_detail(detail).with_hint(hint)
         })
     }
 }

@@ -62,6 +62,12 @@ impl ModifyExecutor<'_, '_> {
         codec.indexes[index].new_entries(values, codec.key_suffix(key), &self.eval)
     }
 
+    /// As `entries`, for an update. That may keep its entries in a stale index, so the caller rejects only those that are new.
+    pub(super) fn updated_entries(&self, index: usize, values: &[Datum], key: &[u8]) -> Result<Entries> {
+        let codec = self.codec();
+        codec.indexes[index].entries(values, codec.key_suffix(key), &self.eval)
+    }
+
     /// The entries to remove for a stored row. If an indexed function now fails for it, they stay behind as orphans.
     pub(super) fn old_entries(&self, index: usize, old: &[Datum], key: &[u8]) -> Result<Entries> {
         match self.codec().indexes[index].entries(old, self.codec().key_suffix(key), &self.eval) {
@@ -268,17 +274,20 @@ impl ModifyExecutor<'_, '_> {
             if self.codec().indexes[at].inverted.as_ref().is_some_and(|it| it.is_untouched(old, values)) {
                 continue;
             }
-            let after = self.entries(at, values, key)?;
+            let after = self.updated_entries(at, values, key)?;
             let is_indexed = !after.is_empty();
             let (gone, new) = differences(self.old_entries(at, old, key)?, after);
-            let stays = new.is_empty();
+            let has_new_key = is_indexed && (!new.is_empty() || self.changes_excluded(at, old, values)?);
+            if has_new_key {
+                self.codec().indexes[at].reject_stale_constraint()?;
+            }
             for entry in gone {
                 self.free_entry(at, entry).await?;
             }
             for entry in new {
                 self.write_entry(at, entry, values).await?;
             }
-            if is_indexed && (!stays || self.changes_excluded(at, old, values)?) {
+            if has_new_key {
                 self.admit(at, key, values).await?;
             }
             self.spill_terms(at).await?;

@@ -186,7 +186,7 @@ impl ModifyExecutor<'_, '_> {
     fn changes_unique(&self, key: &Key, old: &[Datum], values: &[Datum]) -> Result<bool> {
         let is_key = |index: &IndexCodec| index.unique && !index.is_shared();
         for at in (0..self.codec().indexes.len()).filter(|at| is_key(&self.codec().indexes[*at])) {
-            if self.old_entries(at, old, key)? != self.entries(at, values, key)? {
+            if self.old_entries(at, old, key)? != self.updated_entries(at, values, key)? {
                 return Ok(true);
             }
         }

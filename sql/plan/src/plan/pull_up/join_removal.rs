@@ -119,7 +119,9 @@ fn is_unique(kind: &FromKind, columns: &[i16], catalog: &CatalogSnapshot) -> boo
             && catalog.is_index_readable(index)
             && index.predicate.is_none()
             && !index.deferral.is_deferrable();
-        is_enforced && index.columns.iter().all(|own| own.expr.is_none() && columns.contains(&own.column))
+        is_enforced
+            && index.columns.iter().all(|own| own.expr.is_none() && columns.contains(&own.column))
+            && !catalog.has_stale_part(index)
     })
 }
 
