@@ -51,6 +51,10 @@ pub struct TableStatistics {
     /// What was read; older builds did not say.
     #[serde(default)]
     pub storage: Option<Storage>,
+    /// Its values come from rows that must stay in their regions. Only its sizes are stored, and the rest is gathered again after a
+    /// restart or a failover.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_regional: bool,
     /// The snapshot that was read, if that happened since the node became leader.
     #[serde(skip)]
     pub read_at: Option<Ts>,

@@ -109,6 +109,7 @@ impl Pass<'_> {
         .await?;
         statistics.storage = Some(Storage { id: table.storage_id, bytes, row_bytes });
         statistics.read_at = Some(self.view.ts());
+        statistics.is_regional = self.catalog.has_regional_rows(table);
         self.done.push((table.oid, statistics.rows as i64));
         self.node.put_statistics((table.oid, table.database), statistics).await?;
         Ok(sample)

@@ -130,6 +130,7 @@ pub(super) async fn restore(
             restore_column(&mut given, table, &mut statistics, cx)?;
         }
         (statistics.rows, statistics.read_at) = (rows.unwrap_or(statistics.rows), Some(view.ts()));
+        statistics.is_regional = catalog.has_regional_rows(table);
         cx.node.put_statistics((table.oid, table.database), statistics).await?;
     }
     let is_complete = given.warnings.is_empty();

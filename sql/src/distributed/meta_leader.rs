@@ -98,6 +98,7 @@ impl LeaderService {
         match kind {
             Kind::Join(join) => {
                 from.spawn(catalog::drop_temporary_at_end(local, gateway.temporary.clone(), join.epoch));
+                from.spawn(statistics::publish_regional(node.clone()));
                 replied(Ok(settings::copy(&node)))
             }
             Kind::AwaitCatalog(_) => reply(catalog::await_commit(node)),

@@ -44,6 +44,21 @@ pub(super) fn publish(node: &SqlNode, tables: &[TableId]) -> Result<BoxFuture<'s
     Ok(wire::tell_gateways(&node.db, ToGateway::Statistics(proto::StatisticsList { tables })))
 }
 
+/// For a gateway that has joined: the statistics of regional tables, which it cannot read from the store.
+pub(super) async fn publish_regional(node: Arc<SqlNode>) {
+    /// The statistics of one table take some ten kilobytes.
+    const TABLES_PER_MESSAGE: usize = 16;
+    let is_regional =
+        |id: &TableId| node.statistics.get(*id).is_some_and(|it| it.is_regional && it.is_of_this_run());
+    let tables = Vec::from_iter(node.statistics.tables().filter(is_regional));
+    for tables in tables.chunks(TABLES_PER_MESSAGE) {
+        match publish(&node, tables) {
+            Ok(published) => published.await,
+            Err(error) => tracing::warn!(%error, "a gateway plans without some statistics"),
+        }
+    }
+}
+
 /// At a gateway.
 pub(super) fn follow(node: &SqlNode, list: &proto::StatisticsList) -> Result<()> {
     list.tables

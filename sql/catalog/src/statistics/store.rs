@@ -1,6 +1,8 @@
 //! Statistics as rows: key `table prefix (sid 5, index 0) · table oid u32 · database oid u32`, value a format byte 1
 //! and JSON of `TableStatistics`. Copies of a database share their OIDs; a key without its database is older than any copy.
 //! A table without them gets a guess from the bytes that it takes.
+//!
+//! Every node stores these rows, so those of a regional table hold no column's statistics.
 
 use super::TableStatistics;
 use super::size_probes::SizeProbes;
@@ -88,7 +90,7 @@ impl StatisticsStore {
         table: TableId,
         statistics: TableStatistics,
     ) -> Result<()> {
-        let (store, db, value) = (self.clone(), db.clone(), statistics.encode()?);
+        let (store, db, value) = (self.clone(), db.clone(), statistics.stored()?);
         let put = async move {
             let _alone = store.writing.lock().await;
             let known = store.tables.load().get(&table).and_then(|known| known.read_at);
@@ -103,6 +105,13 @@ impl StatisticsStore {
             Ok(())
         };
         Uncancellable::new(put).await
+    }
+
+    /// Takes the values out of the stored statistics of a table that has become regional.
+    pub async fn make_regional(self: &Arc<Self>, db: &Arc<TxnDb>, table: TableId) -> Result<()> {
+        let Some(known) = self.get(table).filter(|known| !known.is_regional) else { return Ok(()) };
+        let copy = TableStatistics::decode(&known.encode()?)?;
+        self.put(db, table, TableStatistics { is_regional: true, read_at: known.read_at, ..copy }).await
     }
 
     /// Forgets the statistics of tables that are gone.
@@ -170,6 +179,15 @@ fn key_of((table, database): TableId) -> Key {
 }
 
 impl TableStatistics {
+    /// The value of its row.
+    fn stored(&self) -> Result<Vec<u8>> {
+        let (rows, storage) = (self.rows, self.storage);
+        match self.is_regional {
+            true => TableStatistics { rows, storage, is_regional: true, ..Default::default() }.encode(),
+            false => self.encode(),
+        }
+    }
+
     pub fn encode(&self) -> Result<Vec<u8>> {
         let mut value = vec![FORMAT];
         serde_json::to_writer(&mut value, self)

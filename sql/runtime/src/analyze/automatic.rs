@@ -66,16 +66,22 @@ struct Rounds {
     watched: FxHashMap<TableId, Watched>,
     /// Tables that have been there. One that has statistics and is not among them may be that of an open transaction.
     seen: FxHashSet<TableId>,
+    /// The versions of the catalog and of the statistics at the last search for tables that have become regional.
+    searched: Option<(u64, u64)>,
 }
 
 /// Analyzes until the node stops. A round that is interrupted has stored whole tables' statistics or none.
 pub fn start(node: &Arc<SqlNode>) {
-    let mut rounds = Rounds { watched: FxHashMap::default(), seen: node.statistics.tables().collect() };
+    let mut rounds =
+        Rounds { watched: FxHashMap::default(), seen: node.statistics.tables().collect(), searched: None };
     let (stops, node) = (node.stops(), Arc::downgrade(node));
     let periodic = async move {
         loop {
             sleep(TICK).await;
             let Some(node) = node.upgrade() else { return };
+            if let Err(error) = rounds.withdraw_regional_values(&node).await {
+                tracing::warn!(%error, "the stored statistics of a regional table still hold values");
+            }
             if let Err(error) = rounds.round(&node).await {
                 tracing::info!(%error, "statistics of dropped tables are kept for now");
             }
@@ -91,6 +97,23 @@ pub fn start(node: &Arc<SqlNode>) {
 }
 
 impl Rounds {
+    /// A table may have been analyzed before it, or one of its partitions, came into a tablespace with regions.
+    async fn withdraw_regional_values(&mut self, node: &Arc<SqlNode>) -> Result<()> {
+        let versions = Some((node.catalog.last_published(), node.statistics.version()));
+        if self.searched == versions {
+            return Ok(());
+        }
+        for catalog in node.catalog.all() {
+            let mut regional = tables(&catalog);
+            regional.retain(|table| catalog.has_regional_rows(table));
+            for table in regional {
+                node.statistics.make_regional(&node.db, (table.oid, table.database)).await?;
+            }
+        }
+        self.searched = versions;
+        Ok(())
+    }
+
     async fn round(&mut self, node: &Arc<SqlNode>) -> Result<()> {
         let mut there = FxHashSet::default();
         for catalog in node.catalog.all() {
@@ -169,7 +192,10 @@ async fn uncounted(node: &SqlNode, table: &TableDescriptor) -> Result<f64> {
     let view = node.db.view(node.db.snapshot_ts());
     let bytes = bytes_of(&view, storage_of(table)).await?;
     let is_known = node.statistics.of(table).is_some_and(|known| {
-        known.is_of(table) && known.storage.is_none_or(|then| bytes <= 2 * then.bytes + UNNOTICED_BYTES)
+        let lacks_values = known.is_regional && known.columns.is_empty();
+        !lacks_values
+            && known.is_of(table)
+            && known.storage.is_none_or(|then| bytes <= 2 * then.bytes + UNNOTICED_BYTES)
     });
     Ok(if is_known { 0.0 } else { bytes as f64 / GUESSED_ROW })
 }
