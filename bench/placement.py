@@ -63,6 +63,7 @@ def rebalance(cluster: Cluster) -> None:
     checksum = cluster.sql(CHECKSUM)
 
     def grow() -> None:
+        cluster.sql("ALTER TABLE pgbench_accounts SET (replicas = 3)")
         for _ in range(3):
             cluster.add(option)
         wait_until(lambda: len(cluster.shares()) == 6 and cluster.is_settled(), pause=1)
@@ -175,7 +176,7 @@ def large(cluster: Cluster) -> None:
         for _ in disks:
             cluster.add("--range-size=32MiB", "--gc-ttl=5s")
         in_large, began = "\\c large\n", time.monotonic()
-        cluster.sql(f"CREATE DATABASE large;{in_large}CREATE TABLE t (k int PRIMARY KEY, v bytea)")
+        cluster.sql(f"CREATE DATABASE large;{in_large}CREATE TABLE t (k int PRIMARY KEY, v bytea) WITH (replicas = 3)")
         for first in range(0, 1100 * DISK_MIB, 2000):
             cluster.run(1, "psql", "large", "-Xc", "COPY t FROM STDIN", text=random_rows(first, 2000))
         loaded, expected = time.monotonic(), cluster.sql(in_large + RANDOM_CHECKSUM)
@@ -218,7 +219,7 @@ def back_up_random_rows(binary: str, mib: int, location: Path) -> str:
     """From a node of its own. Returns their checksum."""
     with temporary_cluster(binary) as source:
         source.add()
-        source.sql("CREATE TABLE t (k int PRIMARY KEY, v bytea)")
+        source.sql("CREATE TABLE t (k int PRIMARY KEY, v bytea) WITH (replicas = 3)")
         for first in range(0, mib * 1024, 2048):
             source.run(1, "psql", "-Xc", "COPY t FROM STDIN", text=random_rows(first, 2048))
         source.sql(f"BACKUP CLUSTER TO '{location}'")

@@ -11,7 +11,7 @@ mod target;
 mod voters;
 
 pub use capacity::{MIN_GAIN, capacity};
-pub use policy::{DEFAULT_REPLICAS, MAX_VOTERS, Policy, Replicas, Survive};
+pub use policy::{MAX_DEFAULT_VOTERS, MAX_VOTERS, MIN_DEFAULT_VOTERS, Policy, Replicas, Survive};
 pub use replicas::{Condition, Move, NodeView, Plan, RangeView, Reason, plan};
 pub use target::Target;
 pub(crate) use voters::{Candidate, Health, voters};

@@ -54,6 +54,10 @@ pub struct RangeView {
 }
 
 impl RangeView {
+    fn wanted_voters(&self, nodes: &[NodeView]) -> usize {
+        self.policy.voters(nodes, &self.descriptor.voters())
+    }
+
     /// Balancing leaves a gateway the ranges that it leads, or its sessions would have to follow them. `leaders` can move those to
     /// another voter first.
     fn may_leave(&self, node: NodeId) -> bool {
@@ -103,6 +107,7 @@ pub struct Plan {
 }
 
 struct Planner<'p> {
+    all_nodes: &'p [NodeView],
     nodes: BTreeMap<NodeId, &'p NodeView>,
     /// Once all moves have ended.
     bytes: BTreeMap<NodeId, u64>,
@@ -113,23 +118,23 @@ type Score = (usize, usize, usize);
 
 pub fn plan(nodes: &[NodeView], ranges: &[RangeView]) -> Plan {
     let bytes = nodes.iter().map(|node| (node.id, 0)).collect();
-    let mut planner = Planner { nodes: nodes.iter().map(|node| (node.id, node)).collect(), bytes };
+    let mut planner =
+        Planner { all_nodes: nodes, nodes: nodes.iter().map(|node| (node.id, node)).collect(), bytes };
     let mut ranges = Vec::from_iter(ranges);
     ranges.sort_by_key(|range| (std::cmp::Reverse(range.bytes), range.descriptor.range));
     // One with spare replicas, as a range that was global, counts only where it will stay.
     let counted = |range: &RangeView| {
         let now = Target::of(&range.descriptor);
-        let has_spares =
-            range.policy.replicas != Replicas::All && now.nodes().count() > wanted_replicas(&range.policy);
+        let has_spares = has_spares(&range.policy, &now, range.wanted_voters(nodes));
         range.target.clone().unwrap_or(if has_spares { Target::default() } else { now })
     };
     ranges.iter().for_each(|range| planner.shift(range, &Target::default(), &counted(range)));
     let (mut plan, mut settled, count) = (Plan::default(), vec![], ranges.len());
-    for range in ranges.into_iter().filter(|range| range.target.is_none()) {
+    for range in ranges.iter().copied().filter(|range| range.target.is_none()) {
         planner.shift(range, &counted(range), &Target::default());
         let target = planner.best(range);
         planner.shift(range, &Target::default(), &target);
-        plan.unmet.extend(planner.unmet(&range.policy, &target).map(|why| (range.descriptor.range, why)));
+        plan.unmet.extend(planner.unmet(range, &target).map(|why| (range.descriptor.range, why)));
         match target.is_reached_by(&range.descriptor) {
             true => settled.push((range, target)),
             false => plan.moves.push(Move {
@@ -147,30 +152,17 @@ pub fn plan(nodes: &[NodeView], ranges: &[RangeView]) -> Plan {
         plan.moves = planner.even_out_load(&settled);
     }
     plan.moves.sort_by_key(|it| it.reason);
+    let ranges = BTreeMap::from_iter(ranges.into_iter().map(|range| (range.descriptor.range, range)));
+    plan.moves.iter().for_each(|it| planner.assert_allowed(ranges[&it.range], &it.target));
     plan
 }
 
-fn wanted_voters(policy: &Policy) -> usize {
-    policy.voters().into()
-}
-
-fn wanted_replicas(policy: &Policy) -> usize {
-    wanted_voters(policy) + learner_regions(policy).len()
-}
-
-fn voter_regions(policy: &Policy) -> &[String] {
-    match policy.survive {
-        Survive::Zone => &policy.regions[..policy.regions.len().min(1)],
-        Survive::Region => &policy.regions,
-    }
+fn has_spares(policy: &Policy, now: &Target, wanted_voters: usize) -> bool {
+    policy.replicas != Replicas::All && now.nodes().count() > wanted_voters + learner_regions(policy).len()
 }
 
 fn learner_regions(policy: &Policy) -> &[String] {
-    &policy.regions[voter_regions(policy).len()..]
-}
-
-fn is_in(regions: &[String], node: &NodeView) -> bool {
-    regions.is_empty() || regions.contains(&node.locality.region)
+    &policy.regions[policy.voter_regions().len()..]
 }
 
 impl Planner<'_> {
@@ -178,6 +170,18 @@ impl Planner<'_> {
         let weight = range.bytes + REPLICA_BYTES;
         from.nodes().for_each(|node| *self.bytes.entry(node).or_default() -= weight);
         to.nodes().for_each(|node| *self.bytes.entry(node).or_default() += weight);
+    }
+
+    fn assert_allowed(&self, range: &RangeView, target: &Target) {
+        assert!(
+            !target.voters.is_empty() && target.voters.is_disjoint(&target.learners),
+            "{target:?} is no configuration"
+        );
+        let newcomers = self.views(target.nodes().filter(|node| !range.descriptor.has_replica(*node)));
+        assert!(
+            newcomers.iter().all(|node| range.policy.may_add(&node.locality)),
+            "rows never go outside strict regions"
+        );
     }
 
     fn views(&self, nodes: impl IntoIterator<Item = NodeId>) -> Vec<&NodeView> {
@@ -194,7 +198,7 @@ impl Planner<'_> {
             Condition::Decommissioning => STEP.pow(4),
         };
         condition
-            + usize::from(!is_in(voter_regions(policy), node))
+            + usize::from(!policy.is_voter_region(&node.locality))
             + STEP * usize::from(!policy.covers(&node.locality))
     }
 
@@ -215,12 +219,13 @@ impl Planner<'_> {
             node.condition == Condition::Live && policy.may_add(&node.locality) || now.contains(node.id)
         };
         let usable = Vec::from_iter(self.nodes.values().copied().filter(is_usable));
-        let count = odd(wanted_voters(policy).min(staying).min(usable.len()));
+        let wanted = range.wanted_voters(self.all_nodes);
+        let count = odd(wanted.min(staying).min(usable.len()));
         let (present, mut chosen) = (self.views(now.voters.iter().copied()), vec![]);
         let is_ideal = |score: Score| {
             score.0 == 0 && (score.1 == 0 || usable.iter().all(|node| node.locality == usable[0].locality))
         };
-        let has_spares = now.nodes().count() > wanted_replicas(policy) && policy.replicas != Replicas::All;
+        let has_spares = has_spares(policy, &now, wanted);
         let may_stay = present.len() == count && now.voters.len() == count && !has_spares;
         while chosen.len() < count && !(may_stay && is_ideal(Self::score(policy, &present))) {
             let rank = |node: &&NodeView| {
@@ -257,10 +262,16 @@ impl Planner<'_> {
         } else {
             now.voters.clone()
         };
-        Target { learners: self.learners(policy, &now, &voters), voters }
+        Target { learners: self.learners(policy, &now, &voters, wanted), voters }
     }
 
-    fn learners(&self, policy: &Policy, now: &Target, voters: &BTreeSet<NodeId>) -> BTreeSet<NodeId> {
+    fn learners(
+        &self,
+        policy: &Policy,
+        now: &Target,
+        voters: &BTreeSet<NodeId>,
+        wanted_voters: usize,
+    ) -> BTreeSet<NodeId> {
         let is_usable = |node: &&NodeView| match node.condition {
             _ if voters.contains(&node.id) => false,
             Condition::Live => true,
@@ -280,7 +291,7 @@ impl Planner<'_> {
             usable.iter().find(|node| node.locality.region == *region && !has_voter(region))
         };
         // An even number of nodes has one voter less, and keeps the copy.
-        let spare = usable.first().filter(|_| voters.len() < wanted_voters(policy));
+        let spare = usable.first().filter(|_| voters.len() < wanted_voters);
         learner_regions(policy).iter().filter_map(first_in).chain(spare).map(|node| node.id).collect()
     }
 
@@ -295,7 +306,8 @@ impl Planner<'_> {
         leaving.map(|replica| reason(replica.node)).min().unwrap_or(Reason::Policy)
     }
 
-    fn unmet(&self, policy: &Policy, target: &Target) -> Option<String> {
+    fn unmet(&self, range: &RangeView, target: &Target) -> Option<String> {
+        let (policy, wanted) = (&*range.policy, range.wanted_voters(self.all_nodes));
         let voters = self.views(target.voters.iter().copied());
         let in_region =
             |region: &String| voters.iter().filter(|node| node.locality.region == *region).count();
@@ -311,9 +323,11 @@ impl Planner<'_> {
         if let Some(node) = voters.iter().find(|node| policy.is_strict && node.condition > Condition::Away) {
             return Some(format!("no node in {} can replace node {}", policy.regions.join(", "), node.id.0));
         }
-        if voters.iter().any(|node| !is_in(voter_regions(policy), node)) {
-            let (count, regions) = (wanted_voters(policy), voter_regions(policy).join(", "));
-            return Some(format!("{count} voters need as many nodes in {regions}; the others are elsewhere"));
+        if voters.iter().any(|node| !policy.is_voter_region(&node.locality)) {
+            let regions = policy.voter_regions().join(", ");
+            return Some(format!(
+                "{wanted} voters need as many nodes in {regions}; the others are elsewhere"
+            ));
         }
         let largest = voters.iter().map(|node| in_region(&node.locality.region)).max().unwrap_or(0);
         if policy.survive == Survive::Region && largest > voters.len() / 2 {
@@ -321,8 +335,8 @@ impl Planner<'_> {
                 "one region has a majority of the voters; surviving its loss takes three regions".to_owned(),
             );
         }
-        let is_short = voters.len() < wanted_voters(policy) && *policy != Policy::default();
-        is_short.then(|| format!("{} voters need as many nodes", wanted_voters(policy)))
+        let is_short = voters.len() < wanted && *policy != Policy::default();
+        is_short.then(|| format!("{wanted} voters need as many nodes"))
     }
 
     /// Of a range that meets its policy as well as it can.

@@ -6,10 +6,9 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
+use super::MAX_DEFAULT_VOTERS;
 use crate::NodeId;
 use crate::members::Locality;
-
-const MAX_VOTERS: usize = 5;
 
 /// A node's health, as its leader sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,7 +47,7 @@ pub(super) fn odd(n: usize) -> usize {
 /// The voters that there should be, `leader` among them. Those of now, unless a majority of the new ones is caught up.
 pub(crate) fn voters(nodes: &[Candidate], leader: NodeId) -> BTreeSet<NodeId> {
     let count = |which: fn(&Candidate) -> bool| nodes.iter().filter(|node| which(node)).count();
-    let odd = |n: usize| odd(n).min(MAX_VOTERS);
+    let odd = |n: usize| odd(n).min(MAX_DEFAULT_VOTERS);
     // Deaths do not shrink the set: a majority of fewer disks would guarantee less.
     let size = odd(count(Candidate::is_fit)).max(count(|node| node.votes)).min(odd(count(|node| node.stays)));
     let mut chosen: Vec<&Candidate> = nodes.iter().filter(|node| node.id == leader).collect();

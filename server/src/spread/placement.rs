@@ -4,7 +4,7 @@ use super::Balancer;
 use cluster::health::{Availability, RangeHealth};
 use cluster::keys::{FIRST_DATA, user_tables};
 use cluster::net::RangeNote;
-use cluster::placement::{DEFAULT_REPLICAS, Policy};
+use cluster::placement::{MIN_DEFAULT_VOTERS, Policy};
 use cluster::proto::server::status::Placed;
 use cluster::{Leader, SpanSet};
 use parking_lot::Mutex;
@@ -36,9 +36,9 @@ impl PolicyCache {
     }
 }
 
-/// Whether a range with the default policy would leave out some node.
+/// Whether the cluster is large enough to place its ranges. With five nodes each still has all of them, until a sixth joins.
 pub(super) fn has_spare_nodes(leader: &Leader) -> bool {
-    leader.members().present().iter().filter(|member| member.state.stays()).count() > DEFAULT_REPLICAS.into()
+    leader.members().present().iter().filter(|member| member.state.stays()).count() > MIN_DEFAULT_VOTERS
 }
 
 impl Balancer {

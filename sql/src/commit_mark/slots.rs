@@ -7,7 +7,6 @@
 use super::{GLOBAL_MARKS, SID, local};
 use cluster::Descriptor;
 use cluster::keys::{FIRST_DATA, mark_slot, mark_slot_owner, mark_slots};
-use cluster::placement::DEFAULT_REPLICAS;
 use sql_catalog::txn_error;
 use sql_runtime::node::SqlNode;
 use sql_types::Result;
@@ -30,11 +29,12 @@ pub(super) fn choose(db: &TxnDb, txn: &Transaction) -> Option<Vec<u8>> {
     }
 }
 
-/// Any slot that this gateway leads, for a transaction that writes nothing else.
+/// Any slot that this gateway leads, for a transaction that writes nothing else. It has to be as durable as the global marks.
 fn led_by_gateway(db: &TxnDb) -> Option<Vec<u8>> {
     db.meta_leader()?;
     let ranges = db.ranges().overlapping(&mark_slots());
-    let durable = ranges.iter().filter(|range| range.voters().len() >= usize::from(DEFAULT_REPLICAS));
+    let global_voters = db.ranges().get(FIRST_DATA)?.voters().len();
+    let durable = ranges.iter().filter(|range| range.voters().len() >= global_voters);
     durable.filter_map(|range| open_generation(range)).find(|slot| db.leads(&prefix_span(slot)))
 }
 
@@ -48,6 +48,8 @@ fn candidates(mut written: Vec<Arc<Descriptor>>) -> Vec<Arc<Descriptor>> {
     let most = written.iter().map(|range| range.voters().len()).max();
     let is_global_free = written.iter().any(|range| range.range == FIRST_DATA);
     written.retain(|range| !is_global_free && Some(range.voters().len()) == most);
+    // A slot with a single replica would stop all resolutions and whole backups when its node is down.
+    written.retain(|range| most > Some(1) || !range.is_placed());
     written
 }
 

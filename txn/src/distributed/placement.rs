@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use cluster::placement::{Policy, Replicas, Survive};
+use cluster::placement::{MIN_DEFAULT_VOTERS, Policy, Replicas, Survive};
 use cluster::proto::txn::request::Kind;
 use cluster::proto::txn::{ReserveStorage, StorageReserved};
 
@@ -43,8 +43,10 @@ fn message(Reservation { owner, lock, spans, policy }: &Reservation) -> ReserveS
         spans: wire::put_spans(spans),
         replicas: match policy.replicas {
             Replicas::Count(count) => Some(count.into()),
+            Replicas::Default => Some(MIN_DEFAULT_VOTERS as u32),
             Replicas::All => None,
         },
+        has_default_replicas: policy.replicas == Replicas::Default,
         regions: policy.regions.clone(),
         survives_region: policy.survive == Survive::Region,
         is_strict: policy.is_strict,
@@ -54,7 +56,10 @@ fn message(Reservation { owner, lock, spans, policy }: &Reservation) -> ReserveS
 fn reservation(sent: ReserveStorage) -> Result<Reservation> {
     let count = sent.replicas.map(u8::try_from).transpose().map_err(|_| wire::malformed())?;
     let policy = Policy {
-        replicas: count.map_or(Replicas::All, Replicas::Count),
+        replicas: match sent.has_default_replicas {
+            true => Replicas::Default,
+            false => count.map_or(Replicas::All, Replicas::Count),
+        },
         regions: sent.regions,
         survive: if sent.survives_region { Survive::Region } else { Survive::Zone },
         is_strict: sent.is_strict,

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use cluster::keys::{data_outside_tables, future_tables};
-use cluster::placement::{DEFAULT_REPLICAS, Policy, Replicas, Survive};
+use cluster::placement::{MAX_DEFAULT_VOTERS, MAX_VOTERS, Policy, Replicas, Survive};
 use cluster::{Descriptor, SpanSet};
 
 use super::{RangeStatus, Round};
@@ -12,6 +12,15 @@ use super::{RangeStatus, Round};
 /// Whether a range has keys that any table's owner may depend on.
 fn is_shared(range: &Descriptor) -> bool {
     future_tables().iter().chain([&data_outside_tables()]).any(|span| range.spans.meets(span))
+}
+
+/// A policy without regions that has at least this many voters, and no fewer than the default one.
+fn at_least_default(voters: u8) -> Policy {
+    let is_more = usize::from(voters) > MAX_DEFAULT_VOTERS;
+    Policy {
+        replicas: if is_more { Replicas::Count(voters) } else { Replicas::Default },
+        ..Policy::default()
+    }
 }
 
 impl Round<'_> {
@@ -37,10 +46,26 @@ impl Round<'_> {
         if !is_shared(range) {
             return status.policy.clone();
         }
-        let asked = self.placements.policies.iter().map(|(_, policy)| policy.voters()).max().unwrap_or(0);
-        let possible = (DEFAULT_REPLICAS..=asked)
+        let asked = self.placements.policies.iter().map(|(_, policy)| match policy.replicas {
+            Replicas::Count(count) => count,
+            Replicas::Default | Replicas::All => 0,
+        });
+        let possible = (1..=asked.max().unwrap_or(0))
             .rfind(|count| count % 2 == 1 && usize::from(*count) <= self.nodes.len());
-        Arc::new(Policy { replicas: possible.map(Replicas::Count).unwrap_or_default(), ..Policy::default() })
+        Arc::new(at_least_default(possible.unwrap_or(0)))
+    }
+
+    /// Whether merging would leave the rows of `source` with fewer voters than they have and need, as while a cluster grows.
+    pub(super) fn is_weakened_by_merge(
+        &self,
+        source: &Descriptor,
+        policy: &Policy,
+        target: &Descriptor,
+    ) -> bool {
+        let voters = source.voters();
+        // A slot holds nothing yet, and belongs with its range under any policy.
+        source.slot_for().is_none()
+            && target.voters().len() < voters.len().min(policy.voters(&self.nodes, &voters))
     }
 
     /// For rows whose policy has gone with an earlier lease: they keep their number of voters, and stay in their regions.
@@ -49,16 +74,16 @@ impl Round<'_> {
         let regions = BTreeSet::from_iter(
             voters.iter().filter_map(|node| Some(self.node(*node)?.locality.region.clone())),
         );
-        let count = u8::try_from(voters.len() | 1).unwrap_or(DEFAULT_REPLICAS);
+        let count = u8::try_from(voters.len() | 1).unwrap_or(MAX_VOTERS);
         if regions.contains("") {
-            return Policy { replicas: Replicas::Count(count.max(DEFAULT_REPLICAS)), ..Policy::default() };
+            return at_least_default(count);
         }
         let survive = if regions.len() > 1 { Survive::Region } else { Survive::Zone };
         Policy {
             replicas: Replicas::Count(count),
             regions: regions.into_iter().collect(),
             survive,
-            is_strict: false,
+            is_strict: true,
         }
     }
 }

@@ -143,7 +143,9 @@ fn is_all_within(nodes: &[NodeView], policy: &Policy) -> bool {
 
 fn lack_of_nodes(nodes: &[NodeView], policy: &Policy) -> Option<String> {
     let is_usable = |node: &&NodeView| node.condition == Condition::Live && policy.covers(&node.locality);
-    let (usable, wanted) = (nodes.iter().filter(is_usable).count(), usize::from(policy.voters()));
+    // The storage begins in a shared range. Unless the policy is strict, it would rather keep voters elsewhere than have fewer.
+    let present = Vec::from_iter(nodes.iter().map(|node| node.id).filter(|_| !policy.is_strict));
+    let (usable, wanted) = (nodes.iter().filter(is_usable).count(), policy.voters(nodes, &present));
     (usable < wanted).then(|| format!("they have {usable} live nodes with room, and it needs {wanted}"))
 }
 

@@ -32,6 +32,10 @@ fn policy(regions: &str, survive: Survive) -> Policy {
     Policy { regions: regions.split_whitespace().map(str::to_owned).collect(), survive, ..Policy::default() }
 }
 
+fn three() -> Policy {
+    Policy { replicas: Replicas::Count(3), ..Policy::default() }
+}
+
 impl World {
     /// A word a node, from id 1 on: a letter for its region, and one for its zone.
     fn new(nodes: &str) -> World {
@@ -113,7 +117,7 @@ impl World {
 #[test]
 fn new_nodes_get_their_share_and_give_it_back() {
     let mut world = World::new("aa aa aa aa aa aa");
-    (0..60).for_each(|_| world.add(100 * MIB, Policy::default(), &[1, 2, 3]));
+    (0..60).for_each(|_| world.add(100 * MIB, three(), &[1, 2, 3]));
     let (_, copies) = world.settle();
     assert!(world.skew() <= 10 && copies <= 90, "{} % with {copies} copies", world.skew());
     (4..=6).for_each(|node| world.set(node, Condition::Decommissioning));
@@ -125,7 +129,7 @@ fn new_nodes_get_their_share_and_give_it_back() {
 #[test]
 fn ranges_that_were_on_all_nodes_spread_without_a_copy() {
     let mut world = World::new("aa aa aa aa aa");
-    (0..50).for_each(|_| world.add(MIB, Policy::default(), &[1, 2, 3, 4, 5]));
+    (0..50).for_each(|_| world.add(MIB, three(), &[1, 2, 3, 4, 5]));
     assert_eq!((world.settle().1, world.skew()), (0, 0));
 }
 
@@ -144,6 +148,49 @@ fn a_dead_voter_is_replaced_and_never_just_dropped() {
 }
 
 #[test]
+fn default_voters_grow_with_the_cluster_and_shrink_only_when_nodes_are_removed() {
+    let mut world = World::new("aa aa aa aa");
+    world.add(MIB, Policy::default(), &[1, 2, 3]);
+    world.add(MIB, Policy { replicas: Replicas::All, ..Policy::default() }, &[1, 2, 3]);
+    world.add(MIB, three(), &[1, 2, 3]);
+    let voters = |world: &mut World| {
+        assert!(world.settle().0.unmet.is_empty());
+        [0, 1, 2].map(|range| world.replicas(range).0.len())
+    };
+    assert_eq!(voters(&mut world), [3, 3, 3]);
+    world.join("aa");
+    world.set(5, Condition::Away);
+    assert_eq!(voters(&mut world), [3, 3, 3], "the fifth node has not caught up");
+    world.set(5, Condition::Live);
+    assert_eq!(voters(&mut world), [5, 5, 3]);
+    for condition in [Condition::Away, Condition::DiskFull, Condition::Dead] {
+        [4, 5].into_iter().for_each(|node| world.set(node, condition));
+        assert_eq!(voters(&mut world), [5, 5, 3], "{condition:?}");
+    }
+    (0..4).for_each(|_| world.join("aa"));
+    [4, 5].into_iter().for_each(|node| world.set(node, Condition::Decommissioning));
+    assert_eq!(voters(&mut world), [5, 5, 3]);
+    (7..=9).for_each(|node| world.set(node, Condition::Decommissioning));
+    assert_eq!(voters(&mut world), [3, 3, 3]);
+}
+
+#[test]
+fn default_voters_follow_the_nodes_of_their_regions() {
+    let mut world = World::new("aa aa aa aa aa ba ba ba ca da");
+    for (regions, survive) in
+        [("a b", Survive::Zone), ("b", Survive::Zone), ("a b c", Survive::Region), ("a c d", Survive::Region)]
+    {
+        world.add(MIB, Policy { is_strict: true, ..policy(regions, survive) }, &[1, 2, 6, 9, 10]);
+    }
+    assert!(world.settle().0.unmet.is_empty());
+    assert_eq!([0, 1, 2, 3].map(|range| world.replicas(range).0.len()), [5, 3, 5, 3]);
+    world.set(5, Condition::Dead);
+    world.settle();
+    let voters = world.replicas(0).0;
+    assert!(voters[..4] == [1, 2, 3, 4] && matches!(voters[4..], [6..=8]), "{voters:?}");
+}
+
+#[test]
 fn a_cluster_shrinks_to_one_node() {
     let mut world = World::new("aa aa aa");
     world.add(MIB, Policy::default(), &[1, 2, 3]);
@@ -158,7 +205,7 @@ fn a_cluster_shrinks_to_one_node() {
 #[test]
 fn zones_come_before_bytes() {
     let mut world = World::new("aa aa aa aa ab ac");
-    (0..20).for_each(|_| world.add(MIB, Policy::default(), &[1, 2, 3]));
+    (0..20).for_each(|_| world.add(MIB, three(), &[1, 2, 3]));
     world.settle();
     assert!((0..20).all(|range| world.replicas(range).0[1..] == [5, 6]));
     assert_eq!((0..20).filter(|range| world.replicas(*range).0[0] == 4).count(), 5);
@@ -175,7 +222,8 @@ fn regions_hold_what_their_policy_says() {
     let regions = |nodes: Vec<u64>| Vec::from_iter(nodes.into_iter().map(|node| (node - 1) / 3));
     assert_eq!(world.replicas(0), (vec![4, 5, 6], vec![]));
     assert_eq!((world.replicas(1).0, regions(world.replicas(1).1)), (vec![7, 8, 9], vec![0]));
-    assert_eq!(regions(world.replicas(2).0), [0, 1, 2]);
+    let spread = regions(world.replicas(2).0);
+    assert!(spread.len() == 5 && spread.chunk_by(u64::eq).all(|same| same.len() <= 2), "{spread:?}");
     assert_eq!(world.replicas(3), (vec![1, 2, 3], vec![4, 5, 6]));
 }
 
@@ -224,7 +272,7 @@ fn replicas_outside_strict_regions_are_not_balanced() {
 fn sizes_that_drift_move_nothing_back() {
     for seed in 0..20 {
         let (mut rng, mut world) = (StdRng::seed_from_u64(seed), World::new("aa ab ac"));
-        (0..200).for_each(|_| world.add(rng.random_range(MIB..500 * MIB), Policy::default(), &[1, 2, 3]));
+        (0..200).for_each(|_| world.add(rng.random_range(MIB..500 * MIB), three(), &[1, 2, 3]));
         "aa ab ac aa ab ac".split(' ').for_each(|locality| world.join(locality));
         world.settle();
         assert!(world.skew() <= 10, "seed {seed}: {} %", world.skew());
@@ -239,7 +287,7 @@ fn a_hundred_nodes_share_twenty_thousand_ranges() {
     (3..100).for_each(|_| world.join("aa"));
     for _ in 0..20_000 {
         let first = rng.random_range(1..=88);
-        world.add(rng.random_range(MIB..500 * MIB), Policy::default(), &[first, first + 1, first + 2]);
+        world.add(rng.random_range(MIB..500 * MIB), three(), &[first, first + 1, first + 2]);
     }
     world.settle();
     assert!(world.skew() <= 10, "{} %", world.skew());
@@ -249,7 +297,7 @@ fn a_hundred_nodes_share_twenty_thousand_ranges() {
 fn busy_ranges_spread_by_swaps_that_keep_the_bytes_even() {
     let mut world = World::new("aa aa aa aa aa aa");
     for range in 0..60 {
-        world.add(100 * MIB, Policy::default(), if range < 30 { &[1, 2, 3] } else { &[4, 5, 6] });
+        world.add(100 * MIB, three(), if range < 30 { &[1, 2, 3] } else { &[4, 5, 6] });
     }
     let busiest = |world: &World| {
         let held = |node: &NodeView| {
@@ -271,8 +319,8 @@ fn busy_ranges_spread_by_swaps_that_keep_the_bytes_even() {
 #[test]
 fn a_single_busy_range_stays() {
     let mut world = World::new("aa aa aa aa aa aa");
-    world.add(MIB, Policy::default(), &[1, 2, 3]);
-    world.add(MIB, Policy::default(), &[4, 5, 6]);
+    world.add(MIB, three(), &[1, 2, 3]);
+    world.add(MIB, three(), &[4, 5, 6]);
     world.ranges[0].commits_per_second = 5000.0;
     assert_eq!(world.settle().1, 0);
 }
@@ -281,7 +329,7 @@ fn a_single_busy_range_stays() {
 fn balancing_leaves_a_gateway_its_replica_unless_that_is_the_only_one() {
     let mut world = World::new("aa aa aa aa aa aa");
     let one = Policy { replicas: Replicas::Count(1), ..Policy::default() };
-    (0..12).for_each(|_| world.add(MIB, Policy::default(), &[1, 2, 3]));
+    (0..12).for_each(|_| world.add(MIB, three(), &[1, 2, 3]));
     (0..6).for_each(|_| world.add(MIB, one.clone(), &[1]));
     for (range, node) in world.ranges.iter_mut().zip([1, 2, 3].repeat(4).into_iter().chain([1; 6])) {
         range.gateway = Some(NodeId(node));

@@ -8,6 +8,8 @@ use tokio_postgres::Client;
 const OPTIONS: &[&str] = &["--insecure", "--replace-after=2s"];
 const ROWS: &str = "SELECT count(*) || ' ' || sum(v) FROM t";
 const ALL_ROWS: &str = "4000 8002000";
+const INVALID_INDEXES: &str =
+    "SELECT coalesce(string_agg(indexrelid::regclass::text, ' '), '') FROM pg_index WHERE NOT indisvalid";
 const SEGMENTS_READ: &str = "phantomdb_columnar_segments_read_total ";
 
 /// The numbers of voters that the ranges of `t` have, once none of them moves.
@@ -31,7 +33,14 @@ async fn a_cluster_grows_repairs_itself_and_shrinks_to_one_node() {
     let client = nodes.client(1).await;
     fill(&client).await;
     (4..=5).for_each(|id| nodes.start(id));
-    becomes(&client, &format!("SELECT ({}) * ({}) > 0", replicas_on(4), replicas_on(5)), "t").await;
+    becomes(&client, VOTERS, "5 true").await;
+    let status = || run(&["cluster", "status", "--data-dir", nodes.dir(1).to_str().unwrap()]).ok();
+    comes("the higher failure tolerance", async || {
+        status().filter(|it| it.contains("5 live, 2 more may fail"))
+    })
+    .await;
+
+    value(&client, "ALTER TABLE t SET (replicas = 3)").await;
     becomes(&client, VOTERS, "3 true").await;
     for executor in ["row", "batch"] {
         value(&client, &format!("SET phantom.executor = {executor}")).await;
@@ -40,14 +49,14 @@ async fn a_cluster_grows_repairs_itself_and_shrinks_to_one_node() {
     assert!(metric(&nodes.running[&1], "phantomdb_remote_reads_total ") > 0.0);
     let warning = "placed ranges lower the failures that the cluster survives from 2 to 1";
     comes("the lower failure tolerance", async || {
-        let status = run(&["cluster", "status", "--data-dir", nodes.dir(1).to_str().unwrap()]).ok()?;
+        let status = status()?;
         let is_logged = nodes.running.values().any(|node| node.log().contains(warning));
         (status.contains("5 live, 1 more may fail") && status.contains(warning) && is_logged).then_some(())
     })
     .await;
 
     nodes.kill(2);
-    becomes(&client, &replicas_on(2), 0).await;
+    becomes(&client, &format!("{} AND 't' = ANY (tables::text[])", replicas_on(2)), 0).await;
     becomes(&client, VOTERS, "3 true").await;
     [2, 3].iter().for_each(|id| drop(nodes.admin(1, &["decommission", &id.to_string()]).unwrap()));
 
@@ -196,7 +205,11 @@ async fn large_objects_marks_and_new_tables_do_not_share_the_fate_of_a_scratch_t
 #[tokio::test]
 async fn recover_names_the_ranges_that_it_loses_and_keeps_the_others() {
     let (mut nodes, client) = table_in_us().await;
-    value(&client, "CREATE TABLE kept AS SELECT 1 AS k").await;
+    value(
+        &client,
+        "CREATE UNIQUE INDEX ON t ((-v)) TABLESPACE pg_default; CREATE TABLE kept AS SELECT 1 AS k",
+    )
+    .await;
     becomes(
         &client,
         "SELECT DISTINCT cardinality(voters) FROM pg_ranges WHERE 'kept' = ANY (tables::text[])",
@@ -218,6 +231,8 @@ async fn recover_names_the_ranges_that_it_loses_and_keeps_the_others() {
     nodes.start(1);
     let client = nodes.client(1).await;
     assert_eq!(value(&client, "TABLE kept").await, "1");
+    becomes(&client, INVALID_INDEXES, "").await;
+    // The range of one index has survived, with an entry for each lost row.
     value(&client, "INSERT INTO t VALUES (1, 7)").await;
     assert_eq!(value(&client, ROWS).await, "1 7");
 
@@ -254,6 +269,9 @@ async fn rebalancing_yields_to_clients_and_a_repair_does_not() {
     let mut nodes = Nodes::three(&["--insecure", "--replace-after=2s", "--snapshot-rate=1MiB"]).await;
     let [leader, victim, _] = nodes.parts().await;
     let (client, writer) = (nodes.client(leader).await, nodes.client(leader).await);
+    // With the default policy the ranges would lack voters, which is urgent.
+    value(&client, "CREATE TABLESPACE three WITH (replicas = 3)").await;
+    value(&client, "ALTER DATABASE postgres SET TABLESPACE three").await;
     fill(&client).await;
     // A new node may hear only after a second that it is to yield, so its fetches have to take longer.
     let ballast = "CREATE TABLE ballast (k int PRIMARY KEY, pad text);
@@ -267,11 +285,11 @@ async fn rebalancing_yields_to_clients_and_a_repair_does_not() {
         }
     });
     becomes(&client, "SELECT max(commits_per_second) > 20 FROM pg_ranges", "t").await;
-    // The fourth node gets its replicas while they are placed, so only the fifth has to fetch them beside the load.
+    let of_tables = |node: u64| format!("{} AND placement = 'replicas=3'", replicas_on(node));
     for node in 4..=5 {
         nodes.start(node);
         let settled = "SELECT bool_and(state = 'ok') FROM pg_ranges";
-        becomes(&client, &format!("SELECT ({}) > 0 AND ({settled})", replicas_on(node)), "t").await;
+        becomes(&client, &format!("SELECT ({}) > 0 AND ({settled})", of_tables(node)), "t").await;
     }
     nodes.kill(victim);
     becomes(&client, "SELECT count(*) FROM pg_nodes WHERE live", 4).await;
@@ -279,7 +297,7 @@ async fn rebalancing_yields_to_clients_and_a_repair_does_not() {
     let counts = || ["phantomdb_replicas_fetched_total ", "phantomdb_replica_fetch_yields_total "].map(sum);
     let [fetched, yields] = counts();
     assert!(yields > 0.0);
-    becomes(&client, &replicas_on(victim), 0).await;
+    becomes(&client, &of_tables(victim), 0).await;
     assert!(counts()[0] > fetched && counts()[1] == yields, "{:?} after {fetched} and {yields}", counts());
     assert_eq!(value(&client, ROWS).await, ALL_ROWS);
     assert!(!writing.is_finished());
@@ -337,6 +355,52 @@ async fn ranges_of_a_lost_region_go_on_from_their_learner_or_empty() {
         nodes.running.clear();
         [leader, 3 - leader].into_iter().for_each(|id| nodes.start(id));
     }
+}
+
+#[tokio::test]
+async fn a_recovery_invalidates_indexes_and_foreign_keys_until_they_are_repaired() {
+    const INVALID_KEYS: &str = "SELECT string_agg(conname, ' ') FROM pg_constraint WHERE NOT convalidated";
+    let (mut nodes, client) = two_regions().await;
+    let tables = "CREATE TABLE parent (k int PRIMARY KEY, code int) TABLESPACE us;
+        CREATE UNIQUE INDEX kept_entries ON parent (code) TABLESPACE pg_default;
+        CREATE TABLE orphans (k int REFERENCES parent); CREATE TABLE childless (code int REFERENCES parent (code));
+        INSERT INTO parent VALUES (1, 10); INSERT INTO orphans VALUES (1);
+        CREATE TABLE big (k int PRIMARY KEY, v int, n int); INSERT INTO big SELECT n, n FROM generate_series(1, 6000) n;
+        CREATE UNIQUE INDEX lost_entries ON big (v) TABLESPACE us;
+        CREATE TABLE referring (v int REFERENCES big (v))";
+    value(&client, tables).await;
+    becomes(&client, "SELECT bool_and(state = 'ok') FROM pg_ranges", "t").await;
+    nodes.kill(3);
+    becomes(&client, "SELECT count(*) FROM pg_nodes WHERE live", 2).await;
+    cluster_recover(&nodes, 1, &["--lost-nodes=3", "--accept-data-loss"]).unwrap();
+
+    // One index cannot be rebuilt while its region has no node, so it shows that the marks survive a crash.
+    let leader = nodes.leader().await;
+    nodes.kill(leader);
+    nodes.start(leader);
+    let client = nodes.client(leader).await;
+    becomes(&client, INVALID_INDEXES, "lost_entries").await;
+    assert_eq!(value(&client, "SELECT k FROM big WHERE v = 7").await, "7");
+    for refused in [
+        "INSERT INTO big VALUES (0, 7)",
+        "UPDATE big SET v = 7 WHERE k = 1",
+        "INSERT INTO referring VALUES (7)",
+    ] {
+        assert_eq!(error(&client, refused).await, "55000", "{refused}");
+    }
+    becomes(&client, INVALID_KEYS, "orphans_k_fkey").await;
+    assert_eq!(error(&client, "INSERT INTO childless VALUES (10)").await, "23503");
+    value(
+        &client,
+        "INSERT INTO parent VALUES (2, 10); DELETE FROM big WHERE k = 8; UPDATE big SET n = 1 WHERE k = 9",
+    )
+    .await;
+
+    value(&client, "ALTER TABLESPACE us RESET (regions)").await;
+    becomes(&client, INVALID_INDEXES, "").await;
+    assert_eq!(error(&client, "INSERT INTO big VALUES (0, 7)").await, "23505");
+    value(&client, "INSERT INTO big VALUES (0, 8); INSERT INTO referring VALUES (7)").await;
+    assert!(nodes.running.values().all(|node| !node.log().contains("rebuild the index t_v_key")));
 }
 
 #[tokio::test]

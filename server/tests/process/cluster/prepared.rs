@@ -1,7 +1,7 @@
 //! Prepared transactions whose state lies with their tables.
 
 use super::nodes::Nodes;
-use super::residency::{UNSAMPLED, holders, two_regions};
+use super::residency::{holders, two_regions};
 use super::spread::{becomes, error, local_client};
 use crate::process::harness::{comes, run, value};
 use tokio_postgres::Client;
@@ -11,12 +11,10 @@ const GIDS: &str = "SELECT string_agg(gid, ' ' ORDER BY gid) FROM pg_prepared_xa
 /// `t` is in the region of node 3, and `other` on all nodes.
 async fn two_tables() -> (Nodes, Client) {
     let (nodes, client) = two_regions().await;
-    let tables = format!(
-        "CREATE TABLE t (k text PRIMARY KEY, v text UNIQUE) {UNSAMPLED} TABLESPACE us;
+    let tables = "CREATE TABLE t (k text PRIMARY KEY, v text UNIQUE) TABLESPACE us;
          CREATE TABLE other (k int PRIMARY KEY, v int); CREATE TABLE third (k int);
-         INSERT INTO other VALUES (1, 0), (2, 0)"
-    );
-    value(&client, &tables).await;
+         INSERT INTO other VALUES (1, 0), (2, 0)";
+    value(&client, tables).await;
     (nodes, client)
 }
 

@@ -7,8 +7,6 @@ use std::path::Path;
 use tokio_postgres::Client;
 
 const OPTIONS: &[&str] = &["--insecure", "--spread=always", "--replace-after=2s"];
-/// Statistics would hold some of the values.
-pub(super) const UNSAMPLED: &str = "WITH (autovacuum_enabled = off)";
 const LARGE_ROWS: u32 = 30_000;
 
 /// Nodes 1 and 2 in `eu`, and node 3 in `us`. All of them run sessions.
@@ -20,7 +18,7 @@ pub(super) async fn two_regions() -> (Nodes, Client) {
     nodes.have_voters(&[1, 2, 3]).await;
     let client = local_client(&nodes, 1).await;
     becomes(&client, "SELECT count(*) FROM pg_nodes WHERE gateway", 2).await;
-    value(&client, "CREATE TABLESPACE us WITH (regions = 'us', replicas = 1, strict = on)").await;
+    value(&client, "CREATE TABLESPACE us WITH (regions = 'us', replicas = 1)").await;
     (nodes, client)
 }
 
@@ -53,9 +51,9 @@ fn large_insert(table: &str) -> String {
 #[tokio::test]
 async fn new_storage_begins_in_its_regions() {
     let (nodes, client) = two_regions().await;
-    let anywhere = format!("CREATE TABLE anywhere {UNSAMPLED} AS SELECT $marker");
-    assert_eq!(holders(&nodes, &client, &anywhere).await, [1, 2, 3]);
-    let create = format!("CREATE TABLE t (k int PRIMARY KEY, v text) {UNSAMPLED} TABLESPACE us");
+    let anywhere = "CREATE TABLE anywhere AS SELECT $marker";
+    assert_eq!(holders(&nodes, &client, anywhere).await, [1, 2, 3]);
+    let create = "CREATE TABLE t (k int PRIMARY KEY, v text) TABLESPACE us";
     for node in [1, 2] {
         let client = local_client(&nodes, node).await;
         for statements in [
@@ -64,10 +62,8 @@ async fn new_storage_begins_in_its_regions() {
             "ALTER TABLE t ALTER v TYPE varchar USING $marker".to_owned(),
             "BEGIN; ALTER TABLE t ALTER v TYPE text USING $marker; COMMIT".to_owned(),
             format!("TRUNCATE t; {}", large_insert("t")),
-            format!("DROP TABLE t; CREATE TABLE t {UNSAMPLED} TABLESPACE us AS SELECT $marker"),
-            format!(
-                "DROP TABLE t; CREATE TABLE t (v text) {UNSAMPLED}; ALTER TABLE t SET TABLESPACE us; INSERT INTO t VALUES ($marker)"
-            ),
+            "DROP TABLE t; CREATE TABLE t TABLESPACE us AS SELECT $marker".to_owned(),
+            "DROP TABLE t; CREATE TABLE t (v text); ALTER TABLE t SET TABLESPACE us; INSERT INTO t VALUES ($marker)".to_owned(),
         ] {
             assert_eq!(holders(&nodes, &client, &statements).await, [3], "at node {node}: {statements}");
         }
@@ -76,12 +72,33 @@ async fn new_storage_begins_in_its_regions() {
 }
 
 #[tokio::test]
+async fn the_sample_values_of_a_regional_table_are_stored_nowhere_else() {
+    let (mut nodes, client) = two_regions().await;
+    value(&client, "ALTER SYSTEM SET autovacuum_naptime = 1").await;
+    value(&client, "CREATE TABLE p (k int, v text) PARTITION BY LIST (k)").await;
+    value(&client, "CREATE TABLE t PARTITION OF p DEFAULT TABLESPACE us").await;
+    let analyze = "BEGIN; INSERT INTO p SELECT n, $marker FROM generate_series(1, 2000) n; COMMIT; ANALYZE p";
+    assert_eq!(holders(&nodes, &client, analyze).await, [3]);
+    let count = "SELECT count(*) FROM pg_stats WHERE tablename = 't' AND most_common_vals IS NOT NULL";
+    assert_eq!(value(&client, count).await, "1");
+
+    // A gateway that starts gets them from the meta leader, and a new meta leader gathers them again.
+    let leader = nodes.leader().await;
+    for restarted in [3 - leader, leader] {
+        nodes.kill(restarted);
+        nodes.start_with(restarted, &["--locality=region=eu"]);
+        becomes(&nodes.client(restarted).await, "SELECT count(*) FROM pg_nodes WHERE gateway", 2).await;
+        becomes(&local_client(&nodes, restarted).await, count, 1).await;
+    }
+}
+
+#[tokio::test]
 async fn the_partitions_of_one_statement_share_a_range_and_an_index_has_its_own() {
     let (nodes, client) = two_regions().await;
-    value(&client, "CREATE TABLESPACE eu WITH (regions = 'eu', replicas = 1, strict = on)").await;
+    value(&client, "CREATE TABLESPACE eu WITH (regions = 'eu', replicas = 1)").await;
     value(&client, "CREATE TABLE p (k int PRIMARY KEY, v text) PARTITION BY LIST (k) TABLESPACE us").await;
     for k in 1..=3 {
-        value(&client, &format!("CREATE TABLE p{k} PARTITION OF p FOR VALUES IN ({k}) {UNSAMPLED}")).await;
+        value(&client, &format!("CREATE TABLE p{k} PARTITION OF p FOR VALUES IN ({k})")).await;
     }
     let refill = "TRUNCATE p; INSERT INTO p SELECT generate_series(1, 3), $marker";
     assert_eq!(holders(&nodes, &client, refill).await, [3]);
@@ -90,11 +107,9 @@ async fn the_partitions_of_one_statement_share_a_range_and_an_index_has_its_own(
         "1"
     );
 
-    let indexed = format!(
-        "CREATE TABLE t (v text) {UNSAMPLED} TABLESPACE eu; CREATE INDEX ON t (reverse(v)) TABLESPACE us;
-         INSERT INTO t VALUES (reverse($marker))"
-    );
-    assert_eq!(holders(&nodes, &client, &indexed).await, [3]);
+    let indexed = "CREATE TABLE t (v text) TABLESPACE eu; CREATE INDEX ON t (reverse(v)) TABLESPACE us;
+         INSERT INTO t VALUES (reverse($marker))";
+    assert_eq!(holders(&nodes, &client, indexed).await, [3]);
 }
 
 #[tokio::test]
@@ -107,14 +122,40 @@ async fn a_strict_tablespace_refuses_storage_that_its_regions_cannot_hold() {
         assert_eq!(error(&client, "ROLLBACK TO s; ALTER TABLE t SET TABLESPACE us").await, "55000");
     }
     value(&client, "ROLLBACK").await;
-    value(&client, "ALTER TABLESPACE us RESET (strict)").await;
+    value(&client, "ALTER TABLESPACE us SET (strict = off)").await;
     value(&client, "CREATE TABLE t (k int) TABLESPACE us").await;
+}
+
+#[tokio::test]
+async fn a_dead_voter_is_replaced_outside_its_regions_only_if_the_tablespace_allows_it() {
+    let mut nodes = Nodes::new(&["--insecure", "--replace-after=2s"]);
+    for (id, region) in (1..).zip(["eu", "eu", "eu", "us"]) {
+        nodes.start_with(id, &[&format!("--locality=region={region}")]);
+    }
+    let client = nodes.client(1).await;
+    becomes(&client, "SELECT count(*) FROM pg_nodes WHERE caught_up", 4).await;
+    value(&client, "CREATE TABLESPACE eu WITH (regions = 'eu')").await;
+    value(&client, "CREATE TABLESPACE mostly_eu WITH (regions = 'eu', strict = off)").await;
+    value(
+        &client,
+        "CREATE TABLE stays (k int) TABLESPACE eu; CREATE TABLE leaves (k int) TABLESPACE mostly_eu",
+    )
+    .await;
+    let leader = nodes.leader().await;
+    let client = nodes.client(leader).await;
+    let abroad = "SELECT string_agg(tables::text, ' ') FROM pg_ranges, pg_nodes n
+        WHERE n.id = ANY (voters || learners) AND n.locality ~ 'us' AND placement ~ 'regions'";
+    nodes.kill(leader % 3 + 1);
+    becomes(&client, abroad, "{leaves}").await;
+    becomes(&client, "SELECT state FROM pg_ranges WHERE tables::text = '{leaves}'", "unmet").await;
+    assert_eq!(value(&client, abroad).await, "{leaves}");
+    value(&client, "INSERT INTO stays VALUES (1)").await;
 }
 
 #[tokio::test]
 async fn large_and_prepared_transactions_and_index_builds_move_no_leader() {
     let (nodes, client) = two_regions().await;
-    value(&client, &format!("CREATE TABLE t (k int PRIMARY KEY, v text) {UNSAMPLED} TABLESPACE us")).await;
+    value(&client, "CREATE TABLE t (k int PRIMARY KEY, v text) TABLESPACE us").await;
     let leader = "SELECT leader FROM pg_ranges WHERE 't' = ANY (tables::text[])";
     becomes(&client, leader, 3).await;
     for node in [1, 2, 3] {

@@ -1,7 +1,7 @@
 //! `phantomdb restore --nodes`: a new cluster loads the rows of the tables itself.
 
 use super::nodes::{Nodes, metric};
-use super::residency::{UNSAMPLED, has_text, two_regions};
+use super::residency::{has_text, two_regions};
 use super::spread::error;
 use crate::process::harness::{Server, comes, connect, run, value};
 use std::time::UNIX_EPOCH;
@@ -87,7 +87,7 @@ async fn three_nodes_keep_their_one_range_and_no_history() {
 #[tokio::test]
 async fn regional_rows_and_prepared_transactions_return_to_their_regions_alone() {
     let ((source, client), location) = (two_regions().await, tempfile::tempdir().unwrap());
-    value(&client, &format!("CREATE TABLE t (k int PRIMARY KEY, v text) {UNSAMPLED} TABLESPACE us")).await;
+    value(&client, "CREATE TABLE t (k int PRIMARY KEY, v text) TABLESPACE us").await;
     value(&client, "INSERT INTO t VALUES (1, md5('1'))").await;
     value(&client, "BEGIN; INSERT INTO t VALUES (2, md5('2')); PREPARE TRANSACTION 'p'").await;
     value(&client, &format!("BACKUP CLUSTER TO '{}'", location.path().display())).await;

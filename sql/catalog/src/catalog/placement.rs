@@ -48,6 +48,13 @@ impl CatalogSnapshot {
         self.tablespace(tablespace).map_or_else(Policy::default, |found| policy(&found.options))
     }
 
+    /// Whether the rows of a table, or of any table below it, must not be stored outside some regions.
+    pub fn has_regional_rows(&self, table: &TableDescriptor) -> bool {
+        self.partition_tree(table.oid)
+            .iter()
+            .any(|it| self.tablespace_policy(self.tablespace_of(it)).is_strict)
+    }
+
     fn is_placed(&self, table: &TableDescriptor) -> bool {
         let has_rows = match table.partitioned {
             Some(_) => self.is_unmigrated(table),
@@ -83,11 +90,12 @@ impl CatalogSnapshot {
 
 /// The policy that the options of a tablespace describe.
 pub fn policy(options: &[(String, String)]) -> Policy {
+    let regions = option(options, REGIONS).map(regions).unwrap_or_default();
     Policy {
         replicas: option(options, REPLICAS).and_then(replicas).unwrap_or_default(),
-        regions: option(options, REGIONS).map(regions).unwrap_or_default(),
         survive: option(options, SURVIVE).and_then(survive).unwrap_or_default(),
-        is_strict: option(options, STRICT) == Some("on"),
+        is_strict: option(options, STRICT).map_or(!regions.is_empty(), |value| value == "on"),
+        regions,
     }
 }
 
@@ -168,13 +176,20 @@ mod tests {
             .collect()
     }
 
-    fn eu(replicas: u8) -> Policy {
-        Policy { replicas: Replicas::Count(replicas), regions: vec!["eu".into()], ..Policy::default() }
+    fn eu() -> Policy {
+        Policy { regions: vec!["eu".into()], is_strict: true, ..Policy::default() }
     }
 
     fn world() -> Policy {
         let regions = vec!["us".into(), "eu".into(), "ap".into()];
-        Policy { replicas: Replicas::Count(5), regions, survive: Survive::Region, is_strict: false }
+        Policy { replicas: Replicas::Count(5), regions, survive: Survive::Region, is_strict: true }
+    }
+
+    #[test]
+    fn regions_are_strict_unless_the_tablespace_says_otherwise() {
+        assert!(policy(&options(&[(REGIONS, "eu")])).is_strict);
+        assert!(!policy(&options(&[(REGIONS, "eu"), (STRICT, "off")])).is_strict);
+        assert_eq!(policy(&[]), Policy::default());
     }
 
     #[test]
@@ -182,9 +197,9 @@ mod tests {
         let (oid, tablespace) = (Oid(30_001), Some(WORLD));
         let index = IndexDescriptor { oid, table: Oid(30_000), number: 1, tablespace, ..Default::default() };
         let catalog = catalog([Descriptor::Table(table(30_000)), Descriptor::Index(index)]);
-        assert_eq!(policies_at(&catalog, 30_000, 0), [eu(3)]);
+        assert_eq!(policies_at(&catalog, 30_000, 0), [eu()]);
         assert_eq!(policies_at(&catalog, 30_000, 1), [world()]);
-        assert_eq!(policies_at(&catalog, 30_000, 2), [eu(3)]);
+        assert_eq!(policies_at(&catalog, 30_000, 2), [eu()]);
     }
 
     #[test]
@@ -192,7 +207,7 @@ mod tests {
         let single = |id| TableDescriptor { options: options(&[(REPLICAS, "1")]), ..table(id) };
         let tables = [single(30_000), TableDescriptor { tablespace: Some(WORLD), ..single(30_001) }];
         let catalog = catalog(tables.map(Descriptor::Table));
-        assert_eq!(policies_at(&catalog, 30_000, 0), [eu(1)]);
+        assert_eq!(policies_at(&catalog, 30_000, 0), [Policy { replicas: Replicas::Count(1), ..eu() }]);
         assert_eq!(policies_at(&catalog, 30_001, 0), [world()]);
     }
 
@@ -207,7 +222,7 @@ mod tests {
             }),
             Descriptor::Table(TableDescriptor { persistence: Persistence::Temporary, ..table(30_003) }),
         ]);
-        assert_eq!(policies_at(&catalog, 30_001, 0), [eu(3)]);
+        assert_eq!(policies_at(&catalog, 30_001, 0), [eu()]);
         assert!(policies_at(&catalog, 30_003, 0).is_empty());
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use bytes::Bytes;
-use cluster::placement::{Policy, Replicas};
+use cluster::placement::{Policy, Replicas, Target};
 use cluster::{Descriptor, NodeId};
 use simulator::host::Ending;
 use simulator::world::{MS, SECOND, World};
@@ -21,11 +21,16 @@ use crate::{Direction, Error, Isolation, Key, KvBlock, Placements};
 
 pub(super) const NODES: usize = 5;
 
+/// With the default policy, each of five nodes would store every range.
+pub(super) fn three_replicas() -> Policy {
+    Policy { replicas: Replicas::Count(3), ..Policy::default() }
+}
+
 impl Cluster {
     /// Splits the table into three ranges, and waits until each is on three nodes.
     pub(super) fn place(&mut self) {
         self.split_table();
-        self.set_policy(Policy::default());
+        self.set_policy(three_replicas());
         self.await_replicas(3);
     }
 
@@ -195,6 +200,44 @@ fn a_range_goes_down_to_one_replica_and_up_to_five() {
                 assert_eq!(cluster.read(reader, &one_key_a_range()), vec![Bytes::from(row); 3]);
             }
         }
+    });
+}
+
+#[test]
+fn ranges_with_the_default_policy_get_five_voters_and_survive_two_failures() {
+    passes_on(NODES, seeds(1), |cluster| {
+        cluster.place();
+        cluster.set_policy(Policy::default());
+        cluster.await_replicas(5);
+        for lost in [cluster.meta_leader(), NodeId(cluster.meta_leader().0 % 5 + 1)] {
+            holds(cluster.world.end(lost, Ending::Kill, 20 * SECOND));
+        }
+        cluster.run_for(5 * SECOND);
+        cluster.write(cluster.meta_leader(), &one_key_a_range(), "after");
+    });
+}
+
+#[test]
+fn a_merge_into_a_range_that_lacks_voters_waits_until_it_has_them() {
+    passes_on(NODES, seeds(1), |cluster| {
+        cluster.split_table();
+        cluster.set_policy(Policy::default());
+        cluster.await_replicas(5);
+        let (db, keys) = (cluster.db(cluster.meta_leader()), one_key_a_range());
+        let [source, target] = [&keys[1], &keys[0]].map(|key| cluster.range_of(key));
+        db.request_move(target, Target { voters: (1..=3).map(NodeId).collect(), ..Target::default() });
+        let mut has_lacked_voters = false;
+        for _ in 0..TIMEOUT / (10 * MS) {
+            let voters = [&keys[1], &keys[0]].map(|key| cluster.voters(key).len());
+            assert_eq!(voters[0], 5);
+            has_lacked_voters |= voters[1] < 5;
+            if db.ranges().get(source).is_none() {
+                break;
+            }
+            db.request_merge(source, target);
+            cluster.run_for(10 * MS);
+        }
+        assert!(has_lacked_voters && db.ranges().get(source).is_none());
     });
 }
 

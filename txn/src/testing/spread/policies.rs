@@ -5,18 +5,18 @@ use std::sync::Arc;
 
 use cluster::SpanSet;
 use cluster::keys::data_outside_tables;
-use cluster::placement::{DEFAULT_REPLICAS, Policy, Replicas};
+use cluster::placement::{Policy, Replicas};
 use simulator::world::{MS, World};
 use storage::key::{prefix_span, table_prefix};
 
-use super::cluster::{Cluster, TIMEOUT, holds};
+use super::cluster::Cluster;
 use super::placed::NODES;
 use super::{TABLE_SID, passes_on, seeds};
 use crate::Placements;
 
 const CHANGES: u64 = 5;
 
-/// The number of replicas that each storage id has asked for.
+/// The number of replicas that each storage id has asked for. Five is the default of this cluster.
 type Tables = BTreeMap<u64, u8>;
 
 fn placements(tables: &Tables) -> Placements {
@@ -26,12 +26,12 @@ fn placements(tables: &Tables) -> Placements {
     };
     let policy =
         |count| (spans(&[count]), Arc::new(Policy { replicas: Replicas::Count(count), ..Policy::default() }));
-    let policies = [1, 5].map(policy).into_iter().filter(|(spans, _)| !spans.is_empty()).collect();
+    let policies = [1, 3].map(policy).into_iter().filter(|(spans, _)| !spans.is_empty()).collect();
     Placements { policies, live: spans(&[1, 3, 5]), max_bytes: u64::MAX, ..Placements::default() }
 }
 
-/// Which table has fewer voters than it has asked for, counting at most `max`.
-fn weak_table(world: &World, tables: &Tables, max: u8) -> Option<String> {
+/// Which table has fewer voters than it has asked for.
+fn weak_table(world: &World, tables: &Tables) -> Option<String> {
     let ranges = world.leader()?.node.ranges();
     assert!(
         ranges.all_overlapping(&data_outside_tables(), |range| !range.is_placed()),
@@ -39,7 +39,7 @@ fn weak_table(world: &World, tables: &Tables, max: u8) -> Option<String> {
     );
     tables.iter().find_map(|(sid, count)| {
         let range = ranges.find(&table_prefix(*sid, 0))?;
-        (range.voters().len() < max.min(*count).into())
+        (range.voters().len() < usize::from(*count))
             .then(|| format!("table {sid} of {tables:?} is in {range:?}"))
     })
 }
@@ -56,12 +56,11 @@ fn change_tables(cluster: &mut Cluster) {
             cluster.crash_all();
         }
         let mut with_next = tables.clone();
-        with_next.insert(sid + 1, tables.values().copied().fold(DEFAULT_REPLICAS, u8::max));
+        with_next.insert(sid + 1, 5);
         for _ in 0..300 {
             cluster.run_for(10 * MS);
-            assert_eq!(weak_table(&cluster.world, &with_next, DEFAULT_REPLICAS), None);
+            assert_eq!(weak_table(&cluster.world, &with_next), None);
         }
-        holds(cluster.world.wait(TIMEOUT, |world| weak_table(world, &with_next, u8::MAX)));
     }
 }
 

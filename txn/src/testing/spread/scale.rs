@@ -6,12 +6,12 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
 
 use cluster::NodeId;
-use cluster::placement::Policy;
 use futures::future::try_join_all;
 use simulator::world::{MS, SECOND};
 use storage::log::LogOptions;
 
 use super::cluster::{Cluster, holds, split};
+use super::placed::three_replicas;
 use super::{key, passes_on, table};
 
 const TIMEOUT: u64 = 600 * SECOND;
@@ -73,7 +73,7 @@ fn grow(cluster: &mut Cluster, ranges: u32) -> [u64; 2] {
     cluster.run_for(SECOND);
     let (leader, firsts) = (cluster.meta_leader(), Vec::from_iter(0..ranges / PARTS));
     let db = cluster.db(leader);
-    cluster.set_policy(Policy::default());
+    cluster.set_policy(three_replicas());
     cluster.await_balance();
     for first in &firsts {
         cluster.on(leader, split(&db, &key(*first, 0))).expect("a split without faults");

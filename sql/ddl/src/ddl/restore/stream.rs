@@ -5,7 +5,7 @@
 //! that never happens, the collector finds the storage by its record as unfinished, which that commit removes.
 
 use crate::ddl::duplicate::prefixes_of;
-use cluster::placement::DEFAULT_REPLICAS;
+use cluster::placement::MIN_DEFAULT_VOTERS;
 use sql_catalog::catalog::store::unfinished_key;
 use sql_catalog::catalog::{CatalogSnapshot, TableDescriptor, storage_of};
 use sql_catalog::txn_error;
@@ -17,10 +17,10 @@ use txn::{Key, KvBlock, TxnOptions};
 
 const BATCH_BYTES: usize = 1 << 20;
 
-/// A cluster with more nodes than a range needs places its ranges as soon as they split.
+/// A cluster of more than three nodes places its ranges as soon as they split.
 pub(super) fn is_needed(node: &SqlNode) -> bool {
     let members = node.options.cluster.nodes().into_iter().filter(|member| member.state == "active");
-    node.db.ranges().has_placed() || members.count() > DEFAULT_REPLICAS.into()
+    node.db.ranges().has_placed() || members.count() > MIN_DEFAULT_VOTERS
 }
 
 pub(super) async fn copy_rows(

@@ -97,7 +97,12 @@ async fn place(cx: &mut ExecContext<'_>, storage: Vec<PlacedStorage>) -> Result<
         let name = cx.txn.catalog().snapshot().tablespace_name(tablespace).unwrap_or_default();
         let message = format!("new rows cannot be kept in the regions of tablespace \"{name}\": {why}");
         match is_strict {
-            true => return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)),
+            true => {
+                let hint = "Start or add nodes there, ask for fewer replicas, or set strict = off to allow other regions.";
+                return Err(
+                    SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message).with_hint(hint)
+                );
+            }
             false => cx.warning(SqlError::new(SqlState::WARNING, message)),
         }
     }
