@@ -384,22 +384,23 @@ async fn a_recovery_invalidates_indexes_and_foreign_keys_until_they_are_repaired
     for refused in [
         "INSERT INTO big VALUES (0, 7)",
         "UPDATE big SET v = 7 WHERE k = 1",
+        "DELETE FROM big WHERE k = 8",
         "INSERT INTO referring VALUES (7)",
     ] {
         assert_eq!(error(&client, refused).await, "55000", "{refused}");
     }
     becomes(&client, INVALID_KEYS, "orphans_k_fkey").await;
     assert_eq!(error(&client, "INSERT INTO childless VALUES (10)").await, "23503");
-    value(
-        &client,
-        "INSERT INTO parent VALUES (2, 10); DELETE FROM big WHERE k = 8; UPDATE big SET n = 1 WHERE k = 9",
-    )
-    .await;
+    value(&client, "INSERT INTO parent VALUES (2, 10); UPDATE big SET n = 1 WHERE k = 9").await;
 
     value(&client, "ALTER TABLESPACE us RESET (regions)").await;
     becomes(&client, INVALID_INDEXES, "").await;
     assert_eq!(error(&client, "INSERT INTO big VALUES (0, 7)").await, "23505");
-    value(&client, "INSERT INTO big VALUES (0, 8); INSERT INTO referring VALUES (7)").await;
+    value(
+        &client,
+        "DELETE FROM big WHERE k = 8; INSERT INTO big VALUES (0, 8); INSERT INTO referring VALUES (7)",
+    )
+    .await;
     assert!(nodes.running.values().all(|node| !node.log().contains("rebuild the index t_v_key")));
 }
 

@@ -227,14 +227,17 @@ fn a_merge_into_a_range_that_lacks_voters_waits_until_it_has_them() {
         let [source, target] = [&keys[1], &keys[0]].map(|key| cluster.range_of(key));
         db.request_move(target, Target { voters: (1..=3).map(NodeId).collect(), ..Target::default() });
         let mut has_lacked_voters = false;
-        for _ in 0..TIMEOUT / (10 * MS) {
+        for turn in 0..TIMEOUT / (10 * MS) {
             let voters = [&keys[1], &keys[0]].map(|key| cluster.voters(key).len());
             assert_eq!(voters[0], 5);
             has_lacked_voters |= voters[1] < 5;
             if db.ranges().get(source).is_none() {
                 break;
             }
-            db.request_merge(source, target);
+            // The planner leaves both ranges alone while a merge is requested.
+            if turn % 100 == 0 {
+                db.request_merge(source, target);
+            }
             cluster.run_for(10 * MS);
         }
         assert!(has_lacked_voters && db.ranges().get(source).is_none());
