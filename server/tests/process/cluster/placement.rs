@@ -420,6 +420,8 @@ async fn the_archive_goes_on_without_a_lost_range_and_begins_anew_after_its_reco
         rows
     };
 
+    // The table is restored while its region has no node.
+    value(&client, "ALTER TABLESPACE us SET (strict = off)").await;
     // After a failover the archive has to read all ranges.
     nodes.kill(3);
     let leader = nodes.leader().await;
