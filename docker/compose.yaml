@@ -10,6 +10,8 @@ services:
       args: [PHANTOMDB_BUILD_COMMIT]
     environment:
       PHANTOMDB_PASSWORD_FILE: /run/secrets/password
+      # Other services of the project reach it under this name.
+      PHANTOMDB_TLS_HOSTS: phantomdb
       # A browser on the host arrives from the address of Docker's bridge, which `auto` takes for another machine.
       PHANTOMDB_CONSOLE: "on"
     secrets: [password]

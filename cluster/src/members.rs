@@ -41,6 +41,8 @@ pub struct Profile {
     /// The [`Format::known_names`] of its program.
     #[serde(serialize_with = "put_names", deserialize_with = "names")]
     pub knows: Arc<[String]>,
+    /// Whether its data directory is encrypted. The previous release neither sends nor keeps this.
+    pub is_encrypted: bool,
 }
 
 impl Profile {
@@ -184,7 +186,7 @@ pub struct Members {
 }
 
 /// Adds the cluster's format to a batch for the meta group.
-pub(crate) fn put_format(batch: &mut WriteBatch, format: Format) {
+pub fn put_format(batch: &mut WriteBatch, format: Format) {
     keys::put(batch, keys::format(), &serde_json::to_vec(&format.known_names()).expect("texts are JSON"));
 }
 
@@ -201,6 +203,12 @@ impl Members {
     /// Those that are not removed.
     pub fn present(&self) -> Vec<Member> {
         self.records.load().values().filter(|member| member.state != MemberState::Removed).cloned().collect()
+    }
+
+    /// The members that have a master key, and stay. One of them makes the cluster an encrypted one.
+    pub fn encrypted(&self) -> Vec<Member> {
+        let records = self.records.load();
+        records.values().filter(|it| it.state.stays() && it.profile.is_encrypted).cloned().collect()
     }
 
     /// The format that every member must be able to read.

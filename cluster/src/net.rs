@@ -8,7 +8,7 @@
 //!   each client that is handed on. Remote `reads` keep some open. The `resolver` caches their addresses.
 //! - A `request` comes from a node or an operator; the leader handles it (`admin`, `lost_ranges`). `timers` is what every node does
 //!   by itself. `format` keeps nodes of different versions from data that they cannot read.
-//! - A `rotation` replaces the certificate authority and the join token.
+//! - A `rotation` replaces the certificate authority and the join token, or the `sql_authority` that clients trust.
 //!
 //! Four threads: `heartbeat` has the heartbeats and their timer and nothing else, `reads` the remote reads, `tasks` the rows of
 //! distributed queries, `rpc` all the rest.
@@ -30,6 +30,7 @@ mod request;
 mod resolver;
 mod rotation;
 mod rpc;
+mod sql_authority;
 mod stream;
 mod timers;
 mod tls;
@@ -42,6 +43,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::runtime::{Builder, Handle};
 use tokio::sync::{oneshot, watch};
@@ -57,6 +59,7 @@ pub use join::{JoinOptions, enter};
 pub use link::{Link, Rejection};
 pub use request::{MAX_RANGE_NOTES, Operator, Status};
 pub use rotation::{CredentialStatus, RotationRequest};
+pub use sql_authority::{SqlAuthority, SqlTrust};
 pub use stream::MaybeTlsStream;
 pub use tls::{crypto_provider, new_tls_key};
 pub use verifier::ServerVerifier;
@@ -96,9 +99,30 @@ pub trait Host: Send + Sync + 'static {
         Some(vec![])
     }
 
-    /// Records durably that the data directory holds this format. Unlike the other methods, it is called on a thread that may wait.
+    /// At the meta leader, before these ranges are reset and lose commits. It runs again if the request is repeated.
+    fn prepare_reset(
+        &self,
+        _: Vec<Arc<crate::Descriptor>>,
+    ) -> futures::future::BoxFuture<'static, Result<(), String>> {
+        Box::pin(async { Ok(()) })
+    }
+
+    /// Records durably that the data directory holds this format. It is called on a thread that may wait.
     fn store_format(&self, _: Format) -> std::io::Result<()> {
         Ok(())
+    }
+
+    /// Makes the SQL port follow [`Identity::sql_trust`], which a rotation may have changed. It is called on a thread that may wait.
+    fn follow_sql_trust(&self) -> std::io::Result<()> {
+        Ok(())
+    }
+
+    /// The meta leader has reloaded its configuration on a client's request, and asks the others to do the same.
+    fn reload(&self) {}
+
+    /// At the meta leader: lets the first superuser log in with the password of a SCRAM verifier.
+    fn reset_access(&self, _verifier: String) -> BoxFuture<'static, Result<(), String>> {
+        Box::pin(std::future::ready(Err("this node has no roles".to_owned())))
     }
 }
 

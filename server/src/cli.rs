@@ -51,6 +51,12 @@ pub enum Command {
     Restore(Restore),
     /// Make a stopped node a cluster of its own, after the others are lost
     Recover(Recover),
+    /// Have a stopped node make postgres a superuser with a new password at its next start
+    ResetAccess {
+        /// Data directory of a node that is alone, or of any member of a cluster
+        #[arg(long, env = "PHANTOMDB_DATA_DIR", value_name = "DIR")]
+        data_dir: PathBuf,
+    },
     /// Show the keys of an encrypted data directory, or print one of its files
     #[command(subcommand)]
     Encryption(EncryptionCommand),
@@ -138,9 +144,12 @@ pub struct Rotate {
     /// A file that holds the new join token
     #[arg(long, value_name = "FILE", group = "change")]
     pub new_token_file: Option<PathBuf>,
-    /// Replace only the certificate authority
+    /// Replace only the certificate authority of the nodes
     #[arg(long, group = "change")]
     pub keep_token: bool,
+    /// Replace also the authority that clients trust, and keep the token; pauses after trust, until --resume
+    #[arg(long, group = "change")]
+    pub sql_authority: bool,
     /// Continue the rotation that has begun
     #[arg(long, group = "change")]
     pub resume: bool,

@@ -156,6 +156,9 @@ pub struct Options {
     /// PEM file of the certificate's private key
     #[arg(long, env = "PHANTOMDB_TLS_KEY", value_name = "FILE")]
     pub tls_key: Option<PathBuf>,
+    /// Host names and IP addresses for the certificate that is made, in addition to the node's own [default: none]
+    #[arg(long, env = "PHANTOMDB_TLS_HOSTS", value_name = "NAME,..")]
+    pub tls_hosts: Option<String>,
     /// PEM file of the authorities that sign clients' certificates, for rules that ask for one
     #[arg(long, env = "PHANTOMDB_TLS_CLIENT_CA", value_name = "FILE")]
     pub tls_client_ca: Option<PathBuf>,
@@ -232,6 +235,8 @@ pub struct Config {
     pub first_password: Option<Password>,
     /// Certificate chain and key given by the user.
     pub tls_files: Option<(PathBuf, PathBuf)>,
+    /// Further names in the certificate that the node makes.
+    pub tls_hosts: Vec<String>,
     /// The authorities of clients' certificates.
     pub tls_client_ca: Option<PathBuf>,
     /// The file of access rules.
@@ -308,6 +313,7 @@ impl Options {
             insecure_anywhere: self.insecure_anywhere.or(file.insecure_anywhere),
             tls_cert: self.tls_cert.or(file.tls_cert),
             tls_key: self.tls_key.or(file.tls_key),
+            tls_hosts: self.tls_hosts.or(file.tls_hosts),
             tls_client_ca: self.tls_client_ca.or(file.tls_client_ca),
             hba_file: self.hba_file.or(file.hba_file),
             ident_file: self.ident_file.or(file.ident_file),
@@ -400,6 +406,7 @@ impl Options {
             authentication: if insecure { Authentication::Trust } else { Authentication::Password },
             first_password,
             tls_files,
+            tls_hosts: console::hosts("tls-hosts", self.tls_hosts.as_deref())?,
             tls_client_ca: self.tls_client_ca,
             hba_file: self.hba_file,
             ident_file: self.ident_file,

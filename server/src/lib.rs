@@ -11,7 +11,7 @@
 //! - `machine`: what the operating system gives to the process, `descriptors`: how its open files are shared.
 //!   `huge_pages`: how its code is mapped. `os`: the calls that differ between operating systems.
 //! - `node`: a data directory (`private`), its storage and its place in a cluster. `role`: txn and sql on top of it, for as long
-//!   as it is the meta leader or a gateway. `password`: the one of `postgres` on the first start.
+//!   as it is the meta leader or a gateway. `password`: the one of `postgres` on the first start, and its reset.
 //! - `admin`: the admin commands that query a cluster or change its members. `recover`: the one for when most of them are lost.
 //! - `store`: which builds may open a data directory. `encryption`: its keys.
 //! - `pgwire`: one task per connection: startup, authentication, the session loop, rows to bytes.

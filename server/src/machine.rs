@@ -136,6 +136,15 @@ pub fn raise_file_limit() -> io::Result<()> {
     Err(io::Error::last_os_error())
 }
 
+/// A crash writes no core file from now on.
+pub(crate) fn forbid_core_dumps() -> io::Result<()> {
+    // SAFETY: the kernel reads one `rlimit`.
+    if unsafe { libc::setrlimit(libc::RLIMIT_CORE, &libc::rlimit { rlim_cur: 0, rlim_max: 0 }) } == 0 {
+        return Ok(());
+    }
+    Err(io::Error::last_os_error())
+}
+
 /// Ends the process without running the destructors of C++: a thread that is still inside RocksDB would meet what they
 /// have destroyed, and abort.
 pub fn exit(status: i32) -> ! {

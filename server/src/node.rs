@@ -13,8 +13,9 @@
 //! | `ELECTION_TIMEOUT` | in a cluster: how long the node must not vote after a restart (`election_timeout`) |
 //! | `snapshot/` | in a cluster: the data of the leader while it arrives (`cluster::snapshot`) |
 //! | `metrics-history` | this node's recent metrics (`metrics::history`) |
-//! | `certs/` | the certificate made at the first secure start |
-//! | `postgres-password` | the password made at the first secure start |
+//! | `certs/` | the authority that clients trust, and this node's certificate (`tls::own`) |
+//! | `postgres-password` | the password made at the first secure start, or by a reset |
+//! | `RESET-ACCESS` | the next start resets the first superuser (`password`) |
 
 mod election_timeout;
 
@@ -115,6 +116,10 @@ impl Node {
         if net.is_none() && cluster.leader().is_none() {
             return Err(format!("the node did not start: {}", cluster::Error::NotAlone));
         }
+        let clock = cluster.cluster_clock().clone();
+        sql::types::datetime::calendar::correct_clock(Box::new(move |wall_millis| {
+            clock.correction_millis(wall_millis)
+        }));
         // The directory of a cluster node follows its cluster (`Host::store_format`).
         if net.is_none() {
             store.raise(Format::CURRENT).map_err(|e| e.to_string())?;
@@ -204,12 +209,21 @@ async fn enter(
         None => ports.sql.to_string(),
     };
     let (version, knows) = (cluster::version::full().to_owned(), Format::CURRENT.known_names().into());
+    let is_encrypted = storage::vfs::is_encrypted(&dir.join(LOG));
     let join_options = JoinOptions {
         dir: dir.to_owned(),
         has_data: dir.join(LOG).try_exists()?,
-        profile: Profile { address, sql_address, locality: config.locality.clone(), version, knows },
+        profile: Profile {
+            address,
+            sql_address,
+            locality: config.locality.clone(),
+            version,
+            knows,
+            is_encrypted,
+        },
         join: config.join.clone(),
         security: config.security.clone(),
+        sql_authority: crate::tls::own::authority(dir)?,
         env,
     };
     let identity = net::enter(&join_options, ports.rpc).await?;

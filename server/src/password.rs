@@ -1,17 +1,31 @@
-//! The password of `postgres`, supplied or generated at the first start that requires passwords.
+//! The password of the first superuser: supplied or generated at the first start that requires passwords, or reset by an operator.
+//!
+//! `phantomdb reset-access` only leaves the empty file `RESET-ACCESS` in the directory of a stopped node, because a member cannot
+//! commit alone. The node resets the role after its next start, in a cluster through the leader. It removes the file last, so a crash
+//! repeats the reset.
 
 use crate::config::Config;
-use crate::internal_sql::InternalSession;
+use crate::role::{Role, Services};
+use crate::start::{StartError, failed, print};
+use sql::Oid;
+use sql::catalog::{Descriptor, RoleDescriptor};
 use sql::node::SqlNode;
+use sql::session::Session;
 use sql::shared::Sessions;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 use storage::vfs::{RealVfs, Vfs, replace_file, unless_gone};
+use tokio_util::task::AbortOnDropHandle;
 
 /// 32 letters and digits: each is 5 bits.
 const ALPHABET: &[u8; 32] = b"abcdefghijkmnpqrstuvwxyz23456789";
 const LENGTH: usize = 24;
-const FILE: &str = "postgres-password";
+pub(crate) const FILE: &str = "postgres-password";
+const RESET: &str = "RESET-ACCESS";
+const RESET_RETRY_INTERVAL: Duration = Duration::from_millis(200);
+/// The database that always exists. Roles are the same in all databases.
+const POSTGRES: Oid = Oid(5);
 
 /// Sets a password if no superuser has one, since nobody could manage the server otherwise: on the first start, after an
 /// interrupted start, or after running without passwords. Returns the password if it was generated. It is then written to its
@@ -22,17 +36,15 @@ pub(crate) async fn ensure(
     config: &Config,
 ) -> Result<Option<String>, String> {
     let failed = |error| format!("the password of the first superuser: {error}");
-    let mut internal_sql = InternalSession::open(node, sessions).map_err(failed)?;
-    let known = "SELECT FROM pg_authid WHERE rolsuper AND rolcanlogin AND rolpassword IS NOT NULL LIMIT 1";
-    if internal_sql.execute(known).await.map_err(failed)? > 0 {
+    if !is_needed(node).map_err(failed)? {
         if config.first_password.is_some() {
-            tracing::info!("the given password is not used: a superuser has one already");
+            tracing::info!("the given password is not used: it is only for the first start");
         }
         return Ok(None);
     }
     let password = match &config.first_password {
         Some(given) => {
-            forget(&config.data_dir)?;
+            remove(&config.data_dir, FILE)?;
             given.text().to_owned()
         }
         None => {
@@ -41,10 +53,78 @@ pub(crate) async fn ensure(
             made
         }
     };
-    // A verifier needs no escapes, and keeps the password out of whatever shows statements.
-    let verifier = postgres_protocol::password::scram_sha_256(password.as_bytes());
-    internal_sql.execute(&format!("ALTER ROLE CURRENT_USER PASSWORD '{verifier}'")).await.map_err(failed)?;
+    let verifier = verifier(&password);
+    let set = |role: &mut RoleDescriptor| role.verifier = Some(verifier.clone());
+    Session::change_first_superuser(node, sessions, POSTGRES, &set).await.map_err(failed)?;
     Ok(config.first_password.is_none().then_some(password))
+}
+
+/// A first superuser that an operator has disabled gets no password.
+fn is_needed(node: &SqlNode) -> sql::Result<bool> {
+    let catalog = sql::session::run::catalog(node, POSTGRES)?;
+    let is_superuser = |role: &RoleDescriptor| role.superuser && role.login;
+    let has_password = |object: &Arc<Descriptor>| matches!(&**object, Descriptor::Role(role) if is_superuser(role) && role.verifier.is_some());
+    Ok(catalog.role_by_oid(Oid::BOOTSTRAP_ROLE).is_some_and(is_superuser)
+        && !catalog.objects().any(has_password))
+}
+
+/// `phantomdb reset-access`. It reads no encrypted file, and so needs no key.
+pub(crate) fn request_reset(dir: &Path) -> Result<(), StartError> {
+    if !dir.join("STORE").try_exists().map_err(failed)? {
+        return Err(failed(format!("{} is not a data directory", dir.display())));
+    }
+    let lock = RealVfs.lock(&dir.join("LOCK"));
+    let _lock = lock.map_err(|error| failed(format!("the node must be stopped: {error}")))?;
+    replace_file(&RealVfs, &dir.join(RESET), &[]).map_err(failed)?;
+    remove(dir, FILE).map_err(StartError)?;
+    print(&format!(
+        "Start the node. It makes the role postgres a superuser that can log in, and writes its new password to {}\n",
+        dir.join(FILE).display()
+    ));
+    Ok(())
+}
+
+/// Does the reset that was requested, if any. A node that is alone has made its first attempt on return, and the task makes all others.
+pub(crate) async fn reset_if_requested(role: Arc<Role>) -> AbortOnDropHandle<()> {
+    let (mut is_pending, mut last_error) = (role.config.data_dir.join(RESET).exists(), None);
+    if is_pending && role.node.net.is_none() {
+        is_pending = attempt_reset(&role).await.is_err();
+    }
+    AbortOnDropHandle::new(tokio::spawn(async move {
+        while is_pending {
+            tokio::time::sleep(RESET_RETRY_INTERVAL).await;
+            let error = attempt_reset(&role).await.err();
+            if let Some(error) = error.as_ref().filter(|_| error != last_error) {
+                tracing::warn!(%error, "access is not reset yet");
+            }
+            (is_pending, last_error) = (error.is_some(), error);
+        }
+    }))
+}
+
+async fn attempt_reset(role: &Role) -> Result<(), String> {
+    let (password, dir) = (make(), &role.config.data_dir);
+    match &role.node.net {
+        Some(net) => net.request_reset(verifier(&password)).await.map_err(|error| error.to_string())?,
+        None => reset(role.leading(), verifier(&password)).await?,
+    }
+    keep(dir, &password)?;
+    remove(dir, RESET)?;
+    tracing::info!("access is reset, and the file {FILE} has the new password");
+    Ok(())
+}
+
+/// Lets the first superuser log in with the password of a verifier. It takes the services of the meta leader.
+pub(crate) async fn reset(services: Option<Arc<Services>>, verifier: String) -> Result<(), String> {
+    let services = services.ok_or("the leader does not serve yet")?;
+    let reset = |role: &mut RoleDescriptor| {
+        (role.superuser, role.login, role.valid_until) = (true, true, None);
+        role.verifier = Some(verifier.clone());
+    };
+    let changed = Session::change_first_superuser(&services.sql, &services.sessions, POSTGRES, &reset).await;
+    let role = changed.map_err(|error| error.to_string())?;
+    tracing::warn!(role, "an operator has reset the access of the first superuser");
+    Ok(())
 }
 
 fn make() -> String {
@@ -52,9 +132,14 @@ fn make() -> String {
     random.iter().map(|b| char::from(ALPHABET[usize::from(b % 32)])).collect()
 }
 
-/// Removes the file of a previously generated password that is not in effect.
-fn forget(data_dir: &Path) -> Result<(), String> {
-    unless_gone(RealVfs.remove(&data_dir.join(FILE))).map_err(|error| error.to_string())
+fn verifier(password: &str) -> String {
+    postgres_protocol::password::scram_sha_256(password.as_bytes())
+}
+
+/// The removal is durable on return.
+fn remove(data_dir: &Path, name: &str) -> Result<(), String> {
+    let removed = unless_gone(RealVfs.remove(&data_dir.join(name)));
+    removed.and_then(|()| RealVfs.sync_dir(data_dir)).map_err(|error| error.to_string())
 }
 
 /// Writes the password file durably and atomically.

@@ -3,7 +3,7 @@
 use crate::cli::{Cli, Command, Demo};
 use crate::config::Options;
 use crate::start::{self, StartError};
-use crate::{admin, backups, decoder, machine, manual, recover, sql_client};
+use crate::{admin, backups, decoder, machine, manual, password, recover, sql_client};
 use clap::Parser;
 use std::io::Write;
 use std::time::Duration;
@@ -37,6 +37,7 @@ pub fn run() -> ! {
         Command::Backup(command) => block_on(backups::commands::run(command)),
         Command::Restore(options) => block_on(backups::restore::run(options)),
         Command::Recover(options) => block_on(async { recover::run(&options) }),
+        Command::ResetAccess { data_dir } => block_on(async { password::request_reset(&data_dir) }),
         Command::Encryption(command) => {
             crate::encryption::commands::run(&command).map_err(|error| error.to_string())
         }

@@ -6,9 +6,12 @@
 
 use crate::config::{Authentication, Config, ConfigError, Options};
 use crate::http_client::SagaTargets;
-use crate::pgwire::LoginConfig;
+use crate::node::Node;
+use crate::pgwire::{LoginConfig, Shared};
 use crate::start::Server;
 use crate::{access, telemetry, tls};
+use cluster::net::SqlTrust;
+use parking_lot::RwLockUpgradableReadGuard;
 use sql::shared::{Configured, MappingsReader, RulesReader};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -17,6 +20,12 @@ impl Server {
     /// `pg_reload_conf()` has done this when it returns.
     pub(crate) fn reload_stored(&self) {
         self.shared.role.services().inspect(|services| services.sql.system.reload());
+    }
+
+    /// Passes `pg_reload_conf()` on, because each node applies its own access rules.
+    pub(crate) fn reload_followers(&self) {
+        let role = &self.shared.role;
+        role.node.net.iter().filter(|_| role.leading().is_some()).for_each(|net| net.request_reloads());
     }
 
     /// Errors go to the log: nobody waits for a response.
@@ -38,6 +47,7 @@ impl Server {
             defaults: read.defaults.clone(),
             authentication_timeout: read.authentication_timeout,
             tls_files: read.tls_files.clone(),
+            tls_hosts: read.tls_hosts.clone(),
             tls_client_ca: read.tls_client_ca.clone(),
             hba_file: read.hba_file.clone(),
             ident_file: read.ident_file.clone(),
@@ -47,11 +57,13 @@ impl Server {
             saga_headers_file: read.saga_headers_file.clone(),
             ..self.config.clone()
         };
-        let login_config = login_config(&next)?;
+        // The lock keeps out `follow_sql_trust`, but no login.
+        let current = self.shared.login_config.upgradable_read();
+        let login_config = login_config(&next, &self.shared.role.node)?;
         let saga_targets = SagaTargets::load(&next)?;
         telemetry::refilter(&next.log)?;
         self.shared.role.saga_client.set_targets(saga_targets);
-        *self.shared.login_config.write() = Arc::new(login_config);
+        *RwLockUpgradableReadGuard::upgrade(current) = Arc::new(login_config);
         self.shared.role.configure(shown(&next));
         for name in needs_start(&self.read, &read) {
             tracing::warn!("{name} has changed, which takes effect with the next start");
@@ -62,12 +74,31 @@ impl Server {
 }
 
 /// Builds the configuration for logins.
-pub(crate) fn login_config(config: &Config) -> Result<LoginConfig, ConfigError> {
+pub(crate) fn login_config(config: &Config, node: &Node) -> Result<LoginConfig, ConfigError> {
     let tls = match config.authentication {
         Authentication::Trust => None,
-        Authentication::Password => Some(tls::of(config).map_err(ConfigError)?),
+        Authentication::Password => {
+            Some(tls::of(config, sql_trust(node)).map_err(|error| ConfigError(error.to_string()))?)
+        }
     };
     Ok(LoginConfig { tls, rules: rules(config)?, authentication_timeout: config.authentication_timeout })
+}
+
+fn sql_trust(node: &Node) -> SqlTrust {
+    node.net.as_ref().map(|net| net.identity().sql_trust()).unwrap_or_default()
+}
+
+/// Renews the node's own certificate after a step of a rotation. The rest of the configuration stays as it is.
+pub(crate) fn follow_sql_trust(shared: &Shared) -> Result<(), tls::TlsError> {
+    let current = shared.login_config.upgradable_read();
+    if let Some(old) = &current.tls
+        && let Some(new) = old.following(sql_trust(&shared.role.node))?
+    {
+        let (rules, authentication_timeout) = (current.rules.clone(), current.authentication_timeout);
+        *RwLockUpgradableReadGuard::upgrade(current) =
+            Arc::new(LoginConfig { tls: Some(new), rules, authentication_timeout });
+    }
+    Ok(())
 }
 
 pub(crate) fn rules(config: &Config) -> Result<Option<Vec<access::Rule>>, ConfigError> {

@@ -10,7 +10,7 @@ use crate::node::{Node, Ports};
 use crate::pgwire::{Cancels, Listener, NetworkThreads, Shared, SocketFile};
 use crate::proxy::multiplexer::Multiplexers;
 use crate::role::{DRAIN, Role, Serving, until};
-use crate::{demo, huge_pages, machine, reload, telemetry};
+use crate::{demo, huge_pages, machine, password, reload, telemetry};
 use cluster::net::ConnectionLimit;
 use cluster::net::{Host, Link};
 use cluster::{NodeId, Term};
@@ -58,6 +58,7 @@ pub struct Server {
     socket_file: Option<SocketFile>,
     serving: AbortOnDropHandle<()>,
     recording: AbortOnDropHandle<()>,
+    resetting: AbortOnDropHandle<()>,
 }
 
 impl Server {
@@ -86,7 +87,7 @@ impl Server {
         let ports = rpc.as_ref().map(|rpc| Ports { rpc, sql: sql_addr });
         let node = Node::open(&config, shares.engine, ports).await.map_err(StartError)?;
         let shared = Arc::new(Shared {
-            login_config: RwLock::new(Arc::new(reload::login_config(&config).map_err(failed)?)),
+            login_config: RwLock::new(Arc::new(reload::login_config(&config, &node).map_err(failed)?)),
             role: Role::new(node, config.clone(), reload::shown(&config), saga_targets),
             pauses: Pauses::default(),
             issuer_keys: KeyCache::default(),
@@ -96,6 +97,7 @@ impl Server {
             cancels: Cancels::default(),
         });
         let running = Some(run_role(&shared.role).await?);
+        let resetting = password::reset_if_requested(shared.role.clone()).await;
         let listener = Arc::new(Listener { shared: shared.clone(), threads, elsewhere: Handle::current() });
         // Before the first session: a client that has run a statement expects /metrics and the API to answer.
         status.get_or_init(|| Backend { shared: shared.clone(), listener: Arc::downgrade(&listener) });
@@ -121,6 +123,7 @@ impl Server {
             socket_file,
             serving,
             recording,
+            resetting,
         })
     }
 
@@ -143,9 +146,11 @@ impl Server {
 
     /// Stops accepting clients, hands the lease over, ends the sessions of its clients with 57P01 and closes the node.
     pub async fn shutdown(self) -> Result<(), StartError> {
-        let Server { shared, running, listener, accepting, socket_file, serving, recording, .. } = self;
+        let Server {
+            shared, running, listener, accepting, socket_file, serving, recording, resetting, ..
+        } = self;
         shared.role.close();
-        drop((accepting, socket_file, recording));
+        drop((accepting, socket_file, recording, resetting));
         let ended = match running {
             Some(running) => running.await.map_err(failed).and_then(|ended| ended.map_err(StartError)),
             None => Ok(()),
@@ -157,10 +162,14 @@ impl Server {
         ended.and(closed)
     }
 
-    /// What `start` prints.
+    /// What `start` prints. It has no password, because even a terminal's output may be logged, as Docker's is.
     pub fn status_block(&self) -> String {
+        self.status_block_with(None)
+    }
+
+    fn status_block_with(&self, shown_password: Option<&str>) -> String {
         let config = &self.config;
-        let password = self.password.as_ref().map(|p| format!(":{p}")).unwrap_or_default();
+        let password = shown_password.map(|p| format!(":{p}")).unwrap_or_default();
         let mode = match config.authentication {
             Authentication::Trust => "sslmode=disable",
             Authentication::Password => "sslmode=require",
@@ -182,9 +191,10 @@ impl Server {
         }
         match (config.authentication, &self.password) {
             (Authentication::Trust, _) => text.push_str("  security    none: no passwords, no TLS\n"),
-            (_, Some(_)) => text.push_str(
-                "  password    shown this once; stored in postgres-password in the data directory\n",
-            ),
+            (_, Some(_)) => {
+                let file = config.data_dir.join(password::FILE);
+                text.push_str(&format!("  password    stored in {}\n", file.display()));
+            }
             (_, None) => {}
         }
         text
@@ -247,6 +257,17 @@ impl Host for RpcHost {
         Some(sql::node::contents_of(&services.sql.catalog.all(), spans))
     }
 
+    fn prepare_reset(&self, ranges: Vec<Arc<cluster::Descriptor>>) -> BoxFuture<'static, Result<(), String>> {
+        let task = self.0.upgrade().and_then(|listener| {
+            let services = listener.shared.role.services().filter(|it| it.of_leader().is_some())?;
+            Some(listener.elsewhere.spawn(sql::before_reset(services.sql.clone(), ranges)))
+        });
+        Box::pin(async move {
+            let done = task.ok_or("the leader has not loaded the catalog yet")?.await;
+            done.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
+        })
+    }
+
     fn range_notes(&self) -> Vec<cluster::net::RangeNote> {
         let services = self.0.upgrade().and_then(|listener| listener.shared.role.services());
         services
@@ -265,6 +286,25 @@ impl Host for RpcHost {
     fn store_format(&self, format: cluster::Format) -> std::io::Result<()> {
         let listener = self.0.upgrade().ok_or_else(|| std::io::Error::other("it is shutting down"))?;
         listener.shared.role.node.store.raise(format).map_err(std::io::Error::other)
+    }
+
+    fn reload(&self) {
+        // A gateway is asked over its channel.
+        if let Some(listener) = self.0.upgrade().filter(|it| it.shared.role.services().is_none()) {
+            listener.shared.role.reload.notify_one();
+        }
+    }
+
+    fn follow_sql_trust(&self) -> std::io::Result<()> {
+        let listener = self.0.upgrade().ok_or_else(|| std::io::Error::other("it is shutting down"))?;
+        reload::follow_sql_trust(&listener.shared).map_err(std::io::Error::other)
+    }
+
+    fn reset_access(&self, verifier: String) -> BoxFuture<'static, Result<(), String>> {
+        let spawn =
+            |it: Arc<Listener>| it.elsewhere.spawn(password::reset(it.shared.role.leading(), verifier));
+        let task = self.0.upgrade().map(spawn);
+        Box::pin(async move { task.ok_or("it is shutting down")?.await.map_err(|error| error.to_string())? })
     }
 }
 
@@ -320,10 +360,10 @@ fn local(listener: &TcpListener) -> Result<SocketAddr, StartError> {
 
 /// Runs until SIGTERM or SIGINT, then drains. SIGHUP reads the configuration again.
 pub async fn run(options: Options) -> Result<(), StartError> {
-    run_with(options, async |_| Ok(String::new())).await
+    run_with(options, async |server| Ok(server.status_block())).await
 }
 
-/// Like `run` with the sample data in it, or without.
+/// Like `run` with the sample data in it, or without. It prints the password, which ends with the process.
 pub async fn run_demo(options: Options, with_data: bool) -> Result<(), StartError> {
     run_with(options, async |server| {
         let data = if with_data { demo::load(server).await? } else { "none".to_owned() };
@@ -331,12 +371,15 @@ pub async fn run_demo(options: Options, with_data: bool) -> Result<(), StartErro
             demo::start_load(server);
         }
         let console = demo::console_line(&server.config, server.http_addr, server.password.as_deref());
-        Ok(format!("{console}  sample data {data}\n  Ctrl-C ends the server and removes its directory.\n"))
+        let status = server.status_block_with(server.password.as_deref());
+        Ok(format!(
+            "{status}{console}  sample data {data}\n  Ctrl-C ends the server and removes its directory.\n"
+        ))
     })
     .await
 }
 
-/// Prints the status block and what `prepare` adds to it once the server is up.
+/// Runs `prepare` once the server is up, and prints its text.
 async fn run_with(
     options: Options,
     prepare: impl AsyncFnOnce(&Server) -> Result<String, StartError>,
@@ -356,14 +399,13 @@ async fn run_with(
     huge_pages::map_code(config.memory);
     let role = server.shared.role.clone();
     let serve = async {
-        let more = prepare(&server).await?;
-        print(&(server.status_block() + &more));
+        print(&prepare(&server).await?);
         // A member does not wait for a leader: the machines of the others may be started only after this one.
         notify(&[NotifyState::Ready, NotifyState::Status(&format!("SQL at {}", server.sql_addr))]);
         loop {
             tokio::select! {
                 _ = hangup.recv() => server.reload_stored(),
-                () = role.reload.notified() => {}
+                () = role.reload.notified() => server.reload_followers(),
                 failure = server.failure() => return Err(failure),
             }
             server.reload(options.clone());

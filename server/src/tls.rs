@@ -1,14 +1,15 @@
-//! TLS of the SQL and HTTP ports: the user's certificate, or one made at the first start, and the check of clients' certificates.
+//! TLS of the SQL and HTTP ports: the user's certificate or the node's `own`, and the check of clients' certificates.
 //! `binding`: channel binding.
 
 pub(crate) mod binding;
+pub(crate) mod own;
 
 use crate::config::Config;
-use std::fs;
-use std::io;
+use cluster::net::SqlTrust;
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use storage::vfs::{RealVfs, is_encrypted, read_file, replace_file};
+use storage::vfs::{RealVfs, is_encrypted, read_file};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::crypto::CryptoProvider;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
@@ -24,6 +25,17 @@ pub struct Tls {
     /// The same certificate with the ALPN name of HTTP.
     pub http_acceptor: TlsAcceptor,
     pub certificate_hash: Option<Vec<u8>>,
+    /// `None`: the certificate is the user's.
+    own: Option<OwnCertificate>,
+}
+
+/// What decides the node's own certificate.
+#[derive(Clone)]
+struct OwnCertificate {
+    data_dir: PathBuf,
+    hosts: Vec<String>,
+    client_ca: Option<PathBuf>,
+    trust: SqlTrust,
 }
 
 /// What is wrong with the certificate or its key: names the file.
@@ -38,23 +50,59 @@ fn fault(file: &Path, cause: impl ToString) -> TlsError {
     TlsError { file: file.display().to_string(), cause: cause.to_string() }
 }
 
-/// The user's certificate, or the data directory's own.
-pub(crate) fn of(config: &Config) -> Result<Tls, String> {
-    let (certificate, key) = match &config.tls_files {
-        Some(files) => files.clone(),
-        None => {
-            make(&config.data_dir).map_err(|error| format!("cannot make a certificate: {error}"))?;
-            own_files(&config.data_dir)
-        }
-    };
-    load(&certificate, &key, config.tls_client_ca.as_deref()).map_err(|error| error.to_string())
+/// The user's certificate, or the node's own.
+pub(crate) fn of(config: &Config, trust: SqlTrust) -> Result<Tls, TlsError> {
+    let (data_dir, client_ca) = (config.data_dir.clone(), config.tls_client_ca.clone());
+    match &config.tls_files {
+        Some((certificate, key)) => load(certificate, key, client_ca.as_deref()),
+        None => OwnCertificate { data_dir, hosts: hosts(config), client_ca, trust }.load(),
+    }
+}
+
+/// The names and addresses under which clients may reach this node.
+fn hosts(config: &Config) -> Vec<String> {
+    let mut hosts = BTreeSet::from(["localhost", "127.0.0.1", "::1"].map(str::to_owned));
+    let bound = [config.sql_addr.ip(), config.http_addr.ip()].into_iter().filter(|ip| !ip.is_unspecified());
+    let advertised = config.cluster.iter().map(|cluster| cluster.address(cluster.rpc_addr));
+    let host_of = |address: String| Some(address.rsplit_once(':')?.0.trim_matches(['[', ']']).to_owned());
+    hosts.extend(crate::os::host_name());
+    hosts.extend(bound.map(|ip| ip.to_string()).chain(advertised.filter_map(host_of)));
+    hosts.extend(config.console.hosts.iter().chain(&config.tls_hosts).cloned());
+    hosts.into_iter().filter(|host| !host.is_empty()).collect()
+}
+
+impl OwnCertificate {
+    fn load(self) -> Result<Tls, TlsError> {
+        let dir = own::directory(&self.data_dir);
+        let pem = own::certificate(&self.data_dir, &self.hosts, &self.trust).map_err(|it| fault(&dir, it))?;
+        let chain = CertificateDer::pem_slice_iter(pem.as_bytes()).collect::<Result<_, _>>();
+        let key = PrivateKeyDer::from_pem_slice(pem.as_bytes()).map_err(|it| fault(&dir, it))?;
+        let tls = acceptors(&dir, chain.map_err(|it| fault(&dir, it))?, key, self.client_ca.as_deref())?;
+        Ok(Tls { own: Some(self), ..tls })
+    }
+}
+
+impl Tls {
+    /// What takes its place after the cluster's authorities have changed. `None`: it stays.
+    pub(crate) fn following(&self, trust: SqlTrust) -> Result<Option<Tls>, TlsError> {
+        let outdated = self.own.clone().filter(|own| own.trust != trust);
+        outdated.map(|own| OwnCertificate { trust, ..own }.load()).transpose()
+    }
 }
 
 /// Reads certificate chain, key and the authorities of clients (PEM).
 pub fn load(certificate: &Path, key: &Path, client_ca: Option<&Path>) -> Result<Tls, TlsError> {
-    let chain = certificates(certificate)?;
+    acceptors(certificate, certificates(certificate)?, private_key(key)?, client_ca)
+}
+
+/// Errors name the file `certificate`.
+fn acceptors(
+    certificate: &Path,
+    chain: Vec<CertificateDer<'static>>,
+    private: PrivateKeyDer<'static>,
+    client_ca: Option<&Path>,
+) -> Result<Tls, TlsError> {
     let certificate_hash = chain.first().and_then(|first| binding::certificate_hash(first));
-    let private = private_key(key)?;
     let provider = cluster::net::crypto_provider();
     let clients = match client_ca {
         Some(file) => client_verifier(file, provider.clone())?,
@@ -75,7 +123,7 @@ pub fn load(certificate: &Path, key: &Path, client_ca: Option<&Path>) -> Result<
     let mut http = config.clone();
     http.alpn_protocols = vec![b"http/1.1".to_vec()];
     let [acceptor, http_acceptor] = [config, http].map(|config| TlsAcceptor::from(Arc::new(config)));
-    Ok(Tls { acceptor, http_acceptor, certificate_hash })
+    Ok(Tls { acceptor, http_acceptor, certificate_hash, own: None })
 }
 
 fn private_key(file: &Path) -> Result<PrivateKeyDer<'static>, TlsError> {
@@ -115,26 +163,4 @@ pub(crate) fn common_name(certificate: &[u8]) -> String {
         .ok()
         .and_then(|read| read.subject_common_name())
         .unwrap_or_default()
-}
-
-/// Where the first start keeps its own certificate: chain, key.
-pub fn own_files(data_dir: &Path) -> (PathBuf, PathBuf) {
-    let dir = data_dir.join("certs");
-    (dir.join("server.crt"), dir.join("server.key"))
-}
-
-/// Makes a self-signed certificate for this machine, unless there is one.
-pub fn make(data_dir: &Path) -> io::Result<()> {
-    let (certificate, key) = own_files(data_dir);
-    if certificate.exists() && key.exists() {
-        return Ok(());
-    }
-    fs::create_dir_all(certificate.parent().unwrap_or(data_dir))?;
-    let mut names = vec!["localhost".to_owned(), "127.0.0.1".to_owned(), "::1".to_owned()];
-    names.extend(crate::os::host_name());
-    let pair = cluster::net::new_tls_key().map_err(io::Error::other)?;
-    let made = rcgen::CertificateParams::new(names).and_then(|params| params.self_signed(&pair));
-    let made = made.map_err(io::Error::other)?;
-    replace_file(&RealVfs, &key, pair.serialize_pem().as_bytes()).map_err(io::Error::other)?;
-    fs::write(&certificate, made.pem())
 }

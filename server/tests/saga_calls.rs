@@ -2,6 +2,7 @@
 
 use crate::sagas::becomes;
 use crate::support::{self, one, query_rows};
+use cluster::net::SqlAuthority;
 use parking_lot::Mutex;
 use server::config::Options;
 use server::start::Server;
@@ -22,9 +23,10 @@ struct MockService {
 impl MockService {
     async fn start() -> MockService {
         let dir = tempfile::tempdir().unwrap();
-        tls::make(dir.path()).unwrap();
-        let (certificate, key) = tls::own_files(dir.path());
-        let mut config = (**tls::load(&certificate, &key, None).unwrap().acceptor.config()).clone();
+        let (authority, file) = (SqlAuthority::generate().unwrap(), dir.path().join("service.pem"));
+        std::fs::write(dir.path().join("authority.crt"), &authority.certificate).unwrap();
+        std::fs::write(&file, authority.issue(&["127.0.0.1".to_owned()]).unwrap()).unwrap();
+        let mut config = (**tls::load(&file, &file, None).unwrap().acceptor.config()).clone();
         config.alpn_protocols.clear();
         let acceptor = tokio_rustls::TlsAcceptor::from(Arc::new(config));
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -51,7 +53,7 @@ impl MockService {
         std::fs::write(&file, headers).unwrap();
         Options {
             saga_urls: Some(format!("bank={0},mail={0}", self.url)),
-            saga_tls_ca: Some(tls::own_files(self.dir.path()).0),
+            saga_tls_ca: Some(self.dir.path().join("authority.crt")),
             saga_headers_file: Some(file),
             ..support::options(&self.dir.path().join("data"))
         }

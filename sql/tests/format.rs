@@ -34,6 +34,7 @@ async fn member_of_previous_format(dir: &Path) -> Arc<Node> {
         profile: Profile { address, knows, ..Profile::default() },
         join: vec![],
         security: Security::Insecure,
+        sql_authority: None,
         env: env.clone(),
     };
     let disk = Arc::new(SimVfs::new(1));

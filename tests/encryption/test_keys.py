@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import resource
 import secrets
 import subprocess
 import unittest
@@ -130,10 +131,10 @@ class Keys(unittest.TestCase):
         node.plain_command.remove("--insecure")
         node.plain_command.append(f"--rpc-addr=127.0.0.1:{reserve_port(node)}")
         node.start()
-        node.await_log("shown this once")
+        node.await_log("password    stored in")
         node.stop()
         texts = {name: (node.data / name).read_text() for name in ["join-token", "postgres-password", "certs/server.key"]}
-        self.assertEqual(Search("PRIVATE KEY").scan(node), {"data/NODE", "data/certs/server.key"})
+        self.assertEqual(Search("PRIVATE KEY").scan(node), {"data/NODE", "data/certs/server.key", "data/certs/node.pem"})
         node.admin.url += f"?sslmode=require&password={texts['postgres-password'].strip()}"
         node.add_key()
         self.node = node
@@ -142,6 +143,8 @@ class Keys(unittest.TestCase):
         node.restart()
         self.assertEqual({name: node.cli("encryption", "cat", name) for name in texts}, texts)
         self.assertEqual([text for text in ["PRIVATE KEY", *texts.values()] if Search(text.strip()).scan(node)], [])
+        self.assertIn("BEGIN CERTIFICATE", (node.data / "certs/server.crt").read_text())
+        self.assertEqual(resource.prlimit(node.process.pid, resource.RLIMIT_CORE), (0, 0))
         self.assertIn("leader", node.cli("node", "status"))
         self.assertIn("is encrypted", run(BINARY, "node", "status", "--data-dir", node.data).stderr)
 

@@ -3,6 +3,7 @@
 use crate::print::say;
 use crate::{Client, Command, Exit};
 use serde_json::json;
+use std::time::UNIX_EPOCH;
 use transfer::{Cause, Result};
 
 /// The text shows this many findings of a check. JSON has all.
@@ -13,6 +14,8 @@ const WARNING: &str = "warning";
 const PROBLEM: &str = "problem";
 /// The check's query has failed.
 const UNKNOWN: &str = "unknown";
+/// In a query, this stands for the Unix time on this machine. A lone node has no other clock to compare with.
+const OWN_CLOCK: &str = "$own_clock";
 
 struct Check {
     name: &'static str,
@@ -22,7 +25,7 @@ struct Check {
     advice: &'static str,
 }
 
-const CHECKS: [Check; 15] = [
+const CHECKS: [Check; 16] = [
     Check {
         name: "privileges",
         status: WARNING,
@@ -57,7 +60,9 @@ const CHECKS: [Check; 15] = [
     Check {
         name: "clocks",
         status: WARNING,
-        sql: "SELECT format('the clock of node %s is off by %s ms', id, clock_offset_ms) FROM pg_nodes WHERE live AND abs(clock_offset_ms) > 500",
+        sql: "SELECT format('the clock of node %s is off by %s ms', id, clock_offset_ms) FROM pg_nodes WHERE live AND abs(clock_offset_ms) > 500
+              UNION ALL SELECT format('the time of the server is %s s off the clock of this machine', round(difference))
+              FROM (SELECT extract(epoch FROM statement_timestamp()) - $own_clock) AS t (difference) WHERE abs(difference) > 10",
         advice: "Synchronize the clocks, for example with NTP.",
     },
     Check {
@@ -67,6 +72,14 @@ const CHECKS: [Check; 15] = [
               FROM pg_metrics_history(now() - interval '1 minute', now()) WHERE metric = 'disk_free_bytes'
               GROUP BY node HAVING min(value) < pg_size_bytes('2 GB')",
         advice: "Free some space, or enlarge the disk.",
+    },
+    Check {
+        name: "encryption",
+        status: PROBLEM,
+        sql: "WITH keys AS MATERIALIZED (SELECT node, master_key FROM pg_encryption_keys)
+              SELECT format('node %s has no master key, though other nodes have one', node) FROM keys
+              WHERE master_key IS NULL AND EXISTS (SELECT FROM keys WHERE master_key IS NOT NULL)",
+        advice: "Restart the node with --encryption-key-file.",
     },
     Check {
         name: "backups",
@@ -142,7 +155,8 @@ impl Command for Doctor {
         connection.query("SET statement_timeout = '30s'")?;
         for Check { name, status, sql, advice } in CHECKS {
             connection.check_interrupt()?;
-            let (status, findings, advice) = match connection.query(sql) {
+            let own_clock = UNIX_EPOCH.elapsed().unwrap_or_default().as_secs().to_string();
+            let (status, findings, advice) = match connection.query(&sql.replace(OWN_CLOCK, &own_clock)) {
                 Ok(rows) if rows.values.is_empty() => (OK, vec![], None),
                 Ok(rows) => {
                     (status, rows.texts().map(|[finding]| finding.to_owned()).collect(), Some(advice))

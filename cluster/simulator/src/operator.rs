@@ -125,6 +125,8 @@ impl World {
         self.operator.changing.push((pid, term));
         let mut batch = WriteBatch::new();
         member.put(&mut batch);
+        // All simulated nodes are of this release.
+        cluster::members::put_format(&mut batch, cluster::Format::CURRENT);
         self.post(pid, Event::Propose { term, route: META.into(), batch, waiter: Waiter::Member(change) })
     }
 

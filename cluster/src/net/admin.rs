@@ -11,7 +11,7 @@ use super::{Net, NetError, Rejection, wire};
 use crate::keys::META;
 use crate::limits::MAX_MEMBERS;
 use crate::members::{Member, MemberState, Profile, Start};
-use crate::{Leader, Leaseholder, Node, NodeId};
+use crate::{Format, Leader, Leaseholder, Node, NodeId};
 
 /// Clocks that differ by more are wrong. They decide nothing, but timestamps follow the leader's, and never go back.
 pub(super) const MAX_CLOCK_OFFSET: Duration = Duration::from_secs(60);
@@ -38,7 +38,8 @@ impl Net {
             (Request::Announce { node, .. }, Caller::Node { id, .. }) if node == id => {
                 self.decide(request).await
             }
-            (Request::Announce { .. }, _) | (Request::OfMember(_), Caller::Guest { .. }) => {
+            (Request::Announce { .. }, _)
+            | (Request::OfMember(_) | Request::ResetAccess { .. } | Request::Reload, Caller::Guest { .. }) => {
                 Err(Rejection::WrongNode)
             }
             // It has been passed on once.
@@ -65,6 +66,14 @@ impl Net {
             Request::Status => Ok(Reply::Status(self.status_of(&node))),
             Request::Rotate(request) => self.rotate(&leader?, request).await,
             Request::OfMember(request) => Ok(self.answer_member(request).await?),
+            Request::Reload => {
+                self.host.get().iter().for_each(|host| host.reload());
+                Ok(Reply::Done)
+            }
+            Request::ResetAccess { verifier } => {
+                let host = leader.and(self.host.get().ok_or_else(|| later("the leader is starting")))?;
+                host.reset_access(verifier).await.map(|()| Reply::Done).map_err(later)
+            }
             Request::Join { profile, wall_millis } => self.join(&leader?, profile, wall_millis).await,
             Request::Announce { node, profile, start } => self.announce(&leader?, node, profile, start).await,
             Request::SetState { node, state, may_shrink } => {
@@ -89,6 +98,7 @@ impl Net {
         self.raise_format(leader).await.map_err(later)?;
         let _only_one = self.changing.lock().await;
         self.check_profile(leader.members(), &profile)?;
+        self.check_encryption(leader, &profile)?;
         let members = leader.members().all();
         let id = NodeId(members.keys().last().map_or(0, |last| last.0) + 1);
         // Whoever had this address has lost its directory, or the reply to its joining.
@@ -108,6 +118,23 @@ impl Net {
         changed.push(Member { profile, ..Member::new(id) });
         self.store(leader, &changed).await?;
         Ok(Reply::Joined { cluster: self.identity.cluster(), node: id, credentials })
+    }
+
+    /// A node without a master key would store the rows of an encrypted cluster as plaintext. Those that are members already may
+    /// restart without one, because a cluster gets encrypted one node after the other.
+    fn check_encryption(&self, leader: &Leader, joining: &Profile) -> Result<(), Rejection> {
+        // During a rolling upgrade, the request may have come through a node that drops the field.
+        let is_keyless = !joining.is_encrypted && leader.members().format() >= Format::CURRENT;
+        let mut encrypted = leader.members().encrypted();
+        encrypted.retain(|member| member.profile.address != joining.address);
+        if is_keyless && (self.profile.is_encrypted || !encrypted.is_empty()) {
+            tracing::warn!(address = ?joining.address, "a node without a master key may not join");
+            return Err(Rejection::Never(
+                "the cluster is encrypted: give this node --encryption-key-file or --encryption-key-command"
+                    .to_owned(),
+            ));
+        }
+        Ok(())
     }
 
     /// At the address of a node that joins there must be one that is in no cluster yet.

@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use storage::vfs::{RealVfs, Vfs as _, read_file, replace_file};
 
+use super::SqlTrust;
 use super::rotation::{Connection, Connections};
 use super::tls::{Credentials, MemberTls};
 use crate::NodeId;
@@ -119,13 +120,14 @@ impl Identity {
     }
 
     /// Moves this directory's node into a new cluster with new certificates. The node and its former peers then reject each
-    /// other.
+    /// other. Clients go on trusting it.
     pub fn secede(dir: &Path) -> io::Result<ClusterId> {
         let mut record = Record::read(dir)?.ok_or(io::ErrorKind::NotFound)?;
         record.cluster = ClusterId::draw();
-        if let Some(token) = record.credentials.as_ref().map(Credentials::rotated_token) {
+        if let Some(old) = record.credentials.take() {
+            let (token, sql_authority) = (old.rotated_token(), old.sql_trust().signer);
             record.credentials =
-                Some(Credentials { token, ..Credentials::found(record.cluster, record.id)? });
+                Some(Credentials { token, sql_authority, ..Credentials::found(record.cluster, record.id)? });
         }
         record.write(dir).map(|()| record.cluster)
     }
@@ -178,6 +180,10 @@ impl Identity {
 
     pub fn id(&self) -> NodeId {
         self.id
+    }
+
+    pub fn sql_trust(&self) -> SqlTrust {
+        self.secrets.as_ref().map(|secrets| secrets.tls.credentials().sql_trust()).unwrap_or_default()
     }
 
     /// Whether the cluster has known this node at an earlier start: its directory has had a log since.

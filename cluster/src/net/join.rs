@@ -15,7 +15,7 @@ use super::bootstrap::{self, CallingCluster};
 use super::identity::Record;
 use super::request::{Operator, Reply, Request, unexpected};
 use super::tls::Credentials;
-use super::{ClusterId, Identity, NetError, Rejection, Security};
+use super::{ClusterId, Identity, NetError, Rejection, Security, SqlAuthority};
 use crate::members::{Profile, Start};
 use crate::{Env, NodeId};
 
@@ -33,6 +33,8 @@ pub struct JoinOptions {
     pub profile: Profile,
     pub join: Vec<String>,
     pub security: Security,
+    /// The one that the node has used alone. A cluster that it bootstraps keeps it, or else gets a new one.
+    pub sql_authority: Option<SqlAuthority>,
     pub env: Arc<dyn Env>,
 }
 
@@ -126,7 +128,11 @@ fn found(join_options: &JoinOptions) -> io::Result<Identity> {
         Security::Insecure => (None, Security::Insecure),
         Security::Token(given) => {
             let token = given.clone().unwrap_or_else(|| format!("{:032x}", rand::random::<u128>()));
-            (Some(Credentials::found(cluster, NodeId::FIRST_NODE)?), Security::Token(Some(token)))
+            let sql_authority =
+                Some(join_options.sql_authority.clone().map_or_else(SqlAuthority::generate, Ok)?);
+            let credentials =
+                Credentials { sql_authority, ..Credentials::found(cluster, NodeId::FIRST_NODE)? };
+            (Some(credentials), Security::Token(Some(token)))
         }
     };
     tracing::info!(%cluster, "this node bootstraps a cluster");

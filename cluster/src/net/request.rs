@@ -2,6 +2,7 @@
 
 use std::io;
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -14,7 +15,7 @@ use super::{ClusterId, Net, NetError, Rejection, Security, wire};
 use crate::health::FailureTolerance;
 use crate::members::{MemberState, Profile, Start};
 use crate::proto::admin::{LostRange, RangeNote};
-use crate::{NodeId, NodeStatus};
+use crate::{Format, NodeId, NodeStatus};
 
 /// Above what a leader may take for a reply, and a node for passing it on.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(10);
@@ -45,6 +46,12 @@ pub(super) enum Request {
     },
     Rotate(RotationRequest),
     OfMember(MemberRequest),
+    /// See [`Host::reset_access`](super::Host::reset_access). Only members may send it.
+    ResetAccess {
+        verifier: String,
+    },
+    /// See [`Host::reload`](super::Host::reload). Only members may send it, and it is not passed on.
+    Reload,
 }
 
 pub(super) enum Reply {
@@ -170,6 +177,33 @@ impl Net {
         may_shrink: bool,
     ) -> Result<(), Rejection> {
         self.pass_on(Request::SetState { node, state, may_shrink }).await.map(drop)
+    }
+
+    /// Has the leader call [`Host::reset_access`](super::Host::reset_access).
+    pub async fn request_reset(&self, verifier: String) -> Result<(), Rejection> {
+        if self.node()?.format() < Format::CURRENT {
+            return Err(Rejection::Later("it waits until all nodes run this version".to_owned()));
+        }
+        self.pass_on(Request::ResetAccess { verifier }).await.map(drop)
+    }
+
+    /// Has all other members call [`Host::reload`](super::Host::reload), in the background.
+    pub fn request_reloads(self: &Arc<Net>) {
+        let members = self.node().map(|node| node.members().present()).unwrap_or_default();
+        for member in members.into_iter().filter(|member| member.id != self.identity.id()) {
+            let net = self.clone();
+            self.rpc.spawn(async move {
+                let ask = async {
+                    if member.profile.format() < Format::CURRENT {
+                        return Err(Rejection::Never("it runs the previous version".to_owned()).into());
+                    }
+                    send_request(net.dial(member.id, Purpose::Request).await?, &Request::Reload).await
+                };
+                if let Err(error) = ask.await {
+                    tracing::warn!(node = member.id.0, %error, "a node may not have reloaded its configuration");
+                }
+            });
+        }
     }
 
     pub async fn request_recovery(

@@ -25,7 +25,7 @@ use tokio_rustls::rustls::{self, ClientConfig, RootCertStore, ServerConfig};
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
 use super::rotation::Successor;
-use super::{ClusterId, ServerVerifier};
+use super::{ClusterId, ServerVerifier, SqlAuthority};
 use crate::NodeId;
 use crate::rotation::RotationStep;
 
@@ -100,6 +100,9 @@ pub(super) struct Credentials {
     pub(super) token: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) successor: Option<Successor>,
+    /// A cluster that an earlier release has founded has none, until a rotation brings one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) sql_authority: Option<SqlAuthority>,
 }
 
 impl Credentials {

@@ -111,6 +111,7 @@ impl Machine {
             },
             join: join.iter().flat_map(|list| list.split(',')).map(str::to_owned).collect(),
             security: Security::Insecure,
+            sql_authority: None,
             env: env.clone(),
         };
         let inbox = Inbox { vfs: Arc::new(self.disk.clone()), dir: "/inbox".into() };

@@ -41,6 +41,13 @@ export_defaults() {
     if [ "${CPU_REQUEST_MILLIS:-0}" != 0 ]; then
         export PHANTOMDB_CPUS="${PHANTOMDB_CPUS:-$(awk "BEGIN { print $CPU_REQUEST_MILLIS / 1000 }")}"
     fi
+    # The last peer is NAME-nodes.NAMESPACE.svc.DOMAIN, and clients connect to the Service NAME.
+    service=${POD_NAME%-*}
+    domain=${PEERS##*,"$service"-nodes.}
+    if [ "$domain" != "$PEERS" ]; then
+        namespaced=$service.${domain%%.*}
+        export PHANTOMDB_TLS_HOSTS="${PHANTOMDB_TLS_HOSTS:-$service,$namespaced,$namespaced.svc,$service.${domain%:*}}"
+    fi
     # A killed server leaves its spills behind. A pod with a full volume still has to start.
     rm -rf "${SPILL_DIR:?}"/* "$SPILL_DIR"/.[!.]*
     if mkdir -p "$SPILL_DIR"; then export TMPDIR="${TMPDIR:-$SPILL_DIR}"; fi

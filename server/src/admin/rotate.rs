@@ -6,6 +6,7 @@ use crate::cli::Rotate;
 use crate::config::security;
 use crate::start::{StartError, failed, print};
 use cluster::net::{CredentialStatus, NetError, Operator, Rejection, RotationRequest, Security};
+use cluster::rotation::RotationStep;
 use std::collections::VecDeque;
 use std::path::Path;
 use tokio::time::{Instant, sleep};
@@ -28,12 +29,15 @@ pub(super) async fn run(command: &Rotate) -> Result<(), StartError> {
         eprintln!("warning: the new join token is the current one");
     }
     // Without a token, only the generation keeps a retry from rotating twice.
-    let next = command.keep_token.then_some(before.generation + u64::from(before.step.is_none()));
+    let next = (command.keep_token || command.sql_authority)
+        .then_some(before.generation + u64::from(before.step.is_none()));
     let request = RotationRequest {
         token: client.new_token.clone(),
         generation: command.generation.or(next),
-        until: command.until,
+        // Clients need the new authority before it signs.
+        until: command.until.or(command.sql_authority.then_some(RotationStep::Trust)),
         only_resumes: command.resume,
+        replaces_sql_authority: command.sql_authority,
     };
     client.send(async |operator| operator.rotate(request.clone()).await).await?;
     let mut shown = None;
@@ -45,6 +49,9 @@ pub(super) async fn run(command: &Rotate) -> Result<(), StartError> {
         } else if !command.show.json && shown.as_ref() != Some(&status) {
             let note = if status == before && status.step.is_none() { "; nothing was changed" } else { "" };
             print(&format!("{}{note}\n", describe(&status)));
+        }
+        if status.paused && command.sql_authority && !command.show.json {
+            print("Give all clients the new certs/server.crt. Then run: phantomdb cluster rotate --resume\n");
         }
         if has_ended {
             return Ok(());

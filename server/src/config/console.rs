@@ -2,7 +2,7 @@
 
 use super::{ConfigError, Options, wrong};
 use serde::Deserialize;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 
 /// Who may use the console and the HTTP API.
@@ -38,16 +38,21 @@ impl ConsoleConfig {
         if let Some(dir) = options.console_dir.as_ref().filter(|dir| !dir.join("index.html").is_file()) {
             return wrong(format!("console-dir: {} has no index.html", dir.display()));
         }
-        let listed = options.http_hosts.iter().flat_map(|hosts| hosts.split(','));
-        let mut hosts: Vec<_> = listed.map(str::trim).filter(|host| !host.is_empty()).collect();
-        if let Some(bad) = hosts.iter().find(|host| !is_host_name(host)) {
-            return wrong(format!("http-hosts: \"{bad}\" is not a host name like db.example.com"));
-        }
+        let mut hosts = hosts("http-hosts", options.http_hosts.as_deref())?;
         let advertised = options.advertise_addr.as_deref().and_then(|address| address.split(':').next());
-        hosts.extend(advertised.filter(|host| is_host_name(host)));
-        let hosts = hosts.into_iter().map(str::to_owned).collect();
+        hosts.extend(advertised.filter(|host| is_host_name(host)).map(str::to_owned));
         Ok(ConsoleConfig { mode, hosts, dir: options.console_dir.clone() })
     }
+}
+
+/// Parses an option's list of host names and IP addresses.
+pub(super) fn hosts(option: &str, list: Option<&str>) -> Result<Vec<String>, ConfigError> {
+    let hosts = list.unwrap_or_default().split(',').map(str::trim).filter(|host| !host.is_empty());
+    let check = |host: &str| match is_host_name(host) || host.parse::<IpAddr>().is_ok() {
+        true => Ok(host.to_owned()),
+        false => wrong(format!("{option}: \"{host}\" is not a host name like db.example.com")),
+    };
+    hosts.map(check).collect()
 }
 
 fn is_host_name(text: &str) -> bool {

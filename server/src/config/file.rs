@@ -7,7 +7,7 @@ use toml::de::DeTable;
 type IsSet = fn(&Options) -> bool;
 
 /// The keys that the file may use.
-const KEYS: [(&str, IsSet); 42] = [
+const KEYS: [(&str, IsSet); 43] = [
     ("data-dir", |o| o.data_dir.is_some()),
     ("sql-addr", |o| o.sql_addr.is_some()),
     ("socket-dir", |o| o.socket_dir.is_some()),
@@ -41,6 +41,7 @@ const KEYS: [(&str, IsSet); 42] = [
     ("insecure-anywhere", |o| o.insecure_anywhere.is_some()),
     ("tls-cert", |o| o.tls_cert.is_some()),
     ("tls-key", |o| o.tls_key.is_some()),
+    ("tls-hosts", |o| o.tls_hosts.is_some()),
     ("tls-client-ca", |o| o.tls_client_ca.is_some()),
     ("hba-file", |o| o.hba_file.is_some()),
     ("ident-file", |o| o.ident_file.is_some()),
@@ -155,6 +156,7 @@ mod tests {
             ("set = [\n'work_mem=8MB',\n7]", "4: set: invalid type"),
             ("set = [\n'work_mem=8MB',\n'work_mem=much']", "4: set: "),
             ("tls-key = 'key.pem'", "2: tls-cert and tls-key go together"),
+            ("tls-hosts = 'a, ::1, b:5432'", "2: tls-hosts: \"b:5432\" is not a host name"),
             ("password-file = ''", "2: password-file: cannot read"),
             ("join = 'a'\njoin-token-file = ''", "3: join-token-file: cannot read"),
             ("cpus = 0", "2: cpus: 0 is not a number of processors"),

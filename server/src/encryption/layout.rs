@@ -13,7 +13,7 @@ pub(super) fn mode(relative: &Path) -> Option<Mode> {
         ("log", Some(name)) if !is_log_segment(name) => None,
         ("log", _) | ("btree", Some("pages")) => Some(Mode::Overwrite),
         ("lsm" | "btree" | "vector" | "snapshot" | "history", _)
-        | ("certs", None | Some("server.key" | "server"))
+        | ("certs", None | Some("server.key" | "server" | "node.pem" | "node"))
         | ("NODE" | "join-token" | "postgres-password", None) => Some(Mode::Append),
         _ => None,
     }

@@ -47,6 +47,8 @@ impl KeySource {
 
     /// An error quotes neither the keys nor the command, which may have credentials.
     pub(super) fn read(&self) -> Result<MasterKeys, String> {
+        // A core file would have the keys and rows as plaintext, often on the very disk that they protect.
+        crate::machine::forbid_core_dumps().map_err(|error| format!("cannot forbid core dumps: {error}"))?;
         let (subject, text) = match self {
             KeySource::File(file) => {
                 (format!("encryption-key-file: {}", file.display()), File::open(file).and_then(read_text))

@@ -1,6 +1,6 @@
 //! Starts that ask clients for a password, interrupted and late ones too; certificates; protocol versions.
 
-use super::harness::{Server, code, connect, value};
+use super::harness::{Server, code, connect, run, value};
 use std::fs;
 use std::path::Path;
 use std::pin::Pin;
@@ -33,14 +33,15 @@ impl TlsConnect<TcpStream> for Tls {
     fn connect(self, socket: TcpStream) -> Self::Future {
         Box::pin(async move {
             let mut roots = RootCertStore::empty();
-            roots.add(self.certificate.clone()).map_err(std::io::Error::other)?;
+            roots.add(self.certificate).map_err(std::io::Error::other)?;
             let provider = cluster::net::crypto_provider();
             let config = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
             let config =
                 config.map_err(std::io::Error::other)?.with_root_certificates(roots).with_no_client_auth();
             let name = ServerName::try_from("localhost").unwrap();
             let stream = TlsConnector::from(Arc::new(config)).connect(name, socket).await?;
-            Ok(Bound(stream, ring::digest::digest(self.hash, &self.certificate).as_ref().to_vec()))
+            let hash = ring::digest::digest(self.hash, &stream.get_ref().1.peer_certificates().unwrap()[0]);
+            Ok(Bound(stream, hash.as_ref().to_vec()))
         })
     }
 }
@@ -86,12 +87,13 @@ async fn log_in(
     Ok(client)
 }
 
-/// What the directory has as the password of `postgres`, and whether it lets one in.
+/// What the directory has as the password of `postgres`. It must let one in, and be in no output.
 async fn stored_password(server: &Server, dir: &Path) -> String {
     let password = fs::read_to_string(dir.join("postgres-password")).unwrap().trim().to_owned();
     let certificate = dir.join("certs/server.crt");
     let client = log_in(server, &password, &certificate, &ring::digest::SHA256).await;
     assert_eq!(value(&client.expect("the password fits"), "select 1").await, "1");
+    assert!(!server.status_block.contains(&password) && !server.log().contains(&password));
     password
 }
 
@@ -99,15 +101,12 @@ async fn stored_password(server: &Server, dir: &Path) -> String {
 async fn a_start_that_was_interrupted_leaves_a_password_that_works() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path(), &[]);
-    let password = stored_password(&server, dir.path()).await;
-    assert!(server.status_block.contains(&password));
+    stored_password(&server, dir.path()).await;
     server.kill();
     // So the first start leaves the directory when it ends before it is done.
     fs::remove_file(dir.path().join("STORE")).unwrap();
     let server = Server::start(dir.path(), &[]);
-    let password = stored_password(&server, dir.path()).await;
-    let printed = server.status_block.contains("postgresql://postgres:");
-    assert!(!printed || server.status_block.contains(&password), "{}", server.status_block);
+    stored_password(&server, dir.path()).await;
     server.stop();
 }
 
@@ -117,12 +116,49 @@ async fn a_password_is_generated_when_one_is_first_required() {
     Server::start(dir.path(), &["--insecure"]).stop();
     let server = Server::start(dir.path(), &[]);
     let password = stored_password(&server, dir.path()).await;
-    assert!(server.status_block.contains(&password));
     server.stop();
     let server = Server::start(dir.path(), &[]);
     assert_eq!(stored_password(&server, dir.path()).await, password);
-    assert!(!server.status_block.contains(&password), "shown once");
     server.stop();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_last_superuser_stays_and_an_offline_command_brings_back_the_first() {
+    let dir = tempfile::tempdir().unwrap();
+    let reset = || run(&["reset-access", "--data-dir", dir.path().to_str().unwrap()]);
+    assert!(reset().unwrap_err().contains("is not a data directory"));
+    let server = Server::start(dir.path(), &["--password", "first"]);
+    assert!(reset().unwrap_err().contains("the node must be stopped"));
+    let first = connect(server.login().password("first")).await.unwrap();
+    for option in ["NOLOGIN", "NOSUPERUSER", "VALID UNTIL '2001-01-01'"] {
+        let refused = first.batch_execute(&format!("ALTER ROLE postgres {option}")).await.unwrap_err();
+        assert_eq!(code(&refused), "55000");
+    }
+    value(&first, "CREATE USER ann SUPERUSER PASSWORD 'second'").await;
+    let ann = connect(server.login().user("ann").password("second")).await.unwrap();
+    value(&ann, "ALTER SYSTEM SET default_transaction_read_only = on").await;
+    value(&ann, "BEGIN; ALTER ROLE postgres NOLOGIN VALID UNTIL '2001-01-01'").await;
+    let commit = async {
+        while value(&ann, "SELECT count(*) FROM pg_locks WHERE NOT granted").await == "0" {}
+        value(&ann, "COMMIT").await
+    };
+    let (concurrent, _) = tokio::join!(first.batch_execute("ALTER ROLE ann NOLOGIN"), commit);
+    assert_eq!(code(&concurrent.unwrap_err()), "55000");
+    assert_eq!(code(&first.batch_execute("DROP ROLE ann").await.unwrap_err()), "55000");
+    value(&ann, "ALTER ROLE postgres NOSUPERUSER").await;
+    server.stop();
+
+    reset().unwrap();
+    let server = Server::start(dir.path(), &["--password", "first"]);
+    let password = stored_password(&server, dir.path()).await;
+    let first = connect(server.login().password(&password)).await.unwrap();
+    assert_eq!(value(&first, "SHOW is_superuser").await, "on");
+    server.stop();
+    assert_eq!(
+        stored_password(&Server::start(dir.path(), &[]), dir.path()).await,
+        password,
+        "it is reset once"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

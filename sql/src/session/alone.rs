@@ -5,7 +5,8 @@ use super::run;
 use crate::dispatch;
 use crate::dispatch::event_trigger;
 use futures::future::BoxFuture;
-use sql_catalog::catalog::DdlEvent;
+use sql_catalog::catalog::{DdlEvent, RoleDescriptor};
+use sql_ddl::ddl::role::superusers;
 use sql_runtime::access::ExecContext;
 use sql_runtime::node::SqlNode;
 use sql_state::info::SessionInfo;
@@ -47,6 +48,25 @@ impl Session {
             login.settings.into_iter().partition(|(name, _)| name.eq_ignore_ascii_case("role"));
         session.apply_startup(&settings, &[])?;
         Ok(session)
+    }
+
+    /// Commits a change of the first superuser, whatever its privileges and settings are. Returns the role's name.
+    pub fn change_first_superuser<'a>(
+        node: &'a Arc<SqlNode>,
+        sessions: &'a Arc<Sessions>,
+        database: Oid,
+        edit: &'a (dyn Fn(&mut RoleDescriptor) + Sync),
+    ) -> BoxFuture<'a, Result<String>> {
+        Box::pin(async move {
+            let mut session = Session::of_role(node, sessions, database, Oid::BOOTSTRAP_ROLE)?;
+            // A prepared transaction may hold the role's lock.
+            let timeouts = [("statement_timeout", "0"), ("lock_timeout", "2s")];
+            session.apply_startup(&[], &timeouts.map(|(name, value)| (name.to_owned(), value.to_owned())))?;
+            let info =
+                session.begin_alone(Isolation::ReadCommitted, "password of the first superuser").await?;
+            let done = async { superusers::change_first(edit, &mut session.context(&info)?).await }.await;
+            session.end_alone(done).await
+        })
     }
 
     pub fn has_login_triggers(&mut self) -> Result<bool> {

@@ -14,9 +14,9 @@ use super::{MemberRequest, Successor};
 use crate::keys::META;
 use crate::net::admin::later;
 use crate::net::request::Reply;
-use crate::net::{BlockingNode, Net, Rejection, tls};
+use crate::net::{BlockingNode, Net, Rejection, SqlAuthority, tls};
 use crate::rotation::{Progress, Rotation, RotationStep};
-use crate::{Leader, Node, NodeId};
+use crate::{Format, Leader, Node, NodeId};
 
 /// Between two steps, so that handshakes of the earlier one can end; and between two attempts at a step.
 const STEP_INTERVAL: Duration = Duration::from_millis(200);
@@ -32,6 +32,8 @@ pub struct RotationRequest {
     pub until: Option<RotationStep>,
     /// Resumes a rotation whatever its token is, and begins none.
     pub only_resumes: bool,
+    /// The authority that clients trust is replaced too.
+    pub replaces_sql_authority: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -82,7 +84,10 @@ impl Net {
         let rotation = self.rotation(leader);
         let (current, is_idle) = (rotation.generation, rotation.progress == Progress::Idle);
         let own = self.secrets()?.tls.credentials();
-        let has_token = match own.successor.filter(|_| !is_idle) {
+        let successor = own.successor.filter(|_| !is_idle);
+        let replaces_sql_authority = successor.as_ref().map(|successor| successor.sql_authority.is_some());
+        let is_other_kind = replaces_sql_authority.is_some_and(|it| it != request.replaces_sql_authority);
+        let has_token = match successor {
             Some(successor) => successor.token == request.token,
             None => request.token.is_none() || own.token == request.token,
         };
@@ -92,6 +97,9 @@ impl Net {
         match request.generation.unwrap_or(current + u64::from(!is_repeated)).checked_sub(current) {
             None => {}
             Some(0) if !has_token && !request.only_resumes => return never("has another join token"),
+            Some(0) if is_other_kind && !request.only_resumes => {
+                return never("is not complete: give --resume");
+            }
             Some(0) => self.record_rotation(leader, rotation.resume(request.until)).await?,
             Some(_) if !is_idle => return never("is not complete: give --resume"),
             Some(1) => self.begin_rotation(leader, rotation, request).await?,
@@ -108,11 +116,24 @@ impl Net {
         request: RotationRequest,
     ) -> Result<(), Rejection> {
         check_members(leader)?;
+        if request.replaces_sql_authority && leader.members().format() < Format::CURRENT {
+            return Err(Rejection::Never(
+                "all nodes must run this version to get a new SQL authority".to_owned(),
+            ));
+        }
+        let sql_authority =
+            request.replaces_sql_authority.then(SqlAuthority::generate).transpose().map_err(later)?;
         let rotation = Rotation { serial: last.serial + 1, ..last };
         self.record_rotation(leader, rotation).await?;
         let (authority, authority_key) = tls::new_authority(self.identity.cluster()).map_err(later)?;
-        let successor =
-            Successor { serial: rotation.serial, authority, authority_key, token: request.token, step: None };
+        let successor = Successor {
+            serial: rotation.serial,
+            authority,
+            authority_key,
+            token: request.token,
+            step: None,
+            sql_authority,
+        };
         match self.ask_all(&member_ids(leader), MemberRequest::Store(successor)).await.pop() {
             Some(BlockingNode { node, reason }) => {
                 Err(later(format!("node {node} has not stored the new credentials: {reason}")))

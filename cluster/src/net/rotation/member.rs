@@ -64,7 +64,10 @@ impl Net {
         change: impl FnOnce(&mut Credentials) -> io::Result<()> + Send + 'static,
     ) -> Result<(), NetError> {
         let net = self.own.upgrade().ok_or(crate::Error::NotReady)?;
-        let write = move || net.identity.change_credentials(change);
+        let write = move || {
+            net.identity.change_credentials(change)?;
+            net.host.get().map_or(Ok(()), |host| host.follow_sql_trust())
+        };
         Ok(tokio::task::spawn_blocking(write).await.map_err(io::Error::other)??)
     }
 

@@ -5,6 +5,7 @@ use std::io;
 use serde::{Deserialize, Serialize};
 
 use crate::net::tls::Credentials;
+use crate::net::{SqlAuthority, SqlTrust};
 use crate::rotation::RotationStep;
 
 /// The credentials that a rotation brings.
@@ -17,6 +18,9 @@ pub(in crate::net) struct Successor {
     pub(in crate::net) token: Option<String>,
     /// The last step that this member has done. Before the first, nothing accepts these credentials.
     pub(in crate::net) step: Option<RotationStep>,
+    /// `None`: the authority of the SQL ports stays.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(in crate::net) sql_authority: Option<SqlAuthority>,
 }
 
 impl Credentials {
@@ -28,6 +32,15 @@ impl Credentials {
     pub(in crate::net) fn rotated_token(&self) -> Option<String> {
         let new = self.successor_after(RotationStep::Sign).and_then(|successor| successor.token.as_ref());
         new.or(self.token.as_ref()).cloned()
+    }
+
+    pub(in crate::net) fn sql_trust(&self) -> SqlTrust {
+        let next = |step| self.successor_after(step).and_then(|successor| successor.sql_authority.as_ref());
+        let trusted = self.sql_authority.iter().chain(next(RotationStep::Trust));
+        SqlTrust {
+            signer: next(RotationStep::Sign).or(self.sql_authority.as_ref()).cloned(),
+            certificates: trusted.map(|authority| authority.certificate.clone()).collect(),
+        }
     }
 
     pub(super) fn store(&mut self, successor: Successor) -> io::Result<()> {
@@ -49,6 +62,7 @@ impl Credentials {
         if step >= RotationStep::Retire {
             (self.authority, self.authority_key) = (successor.authority, successor.authority_key);
             (self.serial, self.token) = (Some(serial), successor.token.or(self.token.take()));
+            self.sql_authority = successor.sql_authority.or(self.sql_authority.take());
             return Ok(());
         }
         // A node that joins or restarts with the new token must still accept the old one.
@@ -68,7 +82,31 @@ mod tests {
 
     fn successor(serial: u64) -> Successor {
         let text = || format!("new {serial}");
-        Successor { serial, authority: text(), authority_key: text(), token: Some(text()), step: None }
+        Successor {
+            serial,
+            authority: text(),
+            authority_key: text(),
+            token: Some(text()),
+            step: None,
+            sql_authority: None,
+        }
+    }
+
+    #[test]
+    fn the_sql_authority_changes_only_on_request_and_is_trusted_before_it_signs() {
+        let authority = |name: &str| Some(SqlAuthority { certificate: name.into(), key: name.into() });
+        let mut own = Credentials { sql_authority: authority("a"), ..Credentials::default() };
+        let rotations = [(1, None, ["a a"; 4]), (2, authority("b"), ["a ab", "b ab", "b b", "b b"])];
+        for (serial, sql_authority, expected) in rotations {
+            own.store(Successor { sql_authority, ..successor(serial) }).unwrap();
+            assert_eq!(own.sql_trust().certificates, ["a"]);
+            let states = RotationStep::ALL.map(|step| {
+                own.advance(serial, step, "old").unwrap();
+                let SqlTrust { signer, certificates } = own.sql_trust();
+                format!("{} {}", signer.unwrap().key, certificates.concat())
+            });
+            assert_eq!(states, expected);
+        }
     }
 
     #[test]

@@ -72,6 +72,8 @@ impl Payload for Request {
             }),
             Request::Rotate(it) => request::Kind::Rotate(rotation::encode_request(it)),
             Request::OfMember(it) => request::Kind::OfMember(rotation::encode_member_request(it)),
+            Request::ResetAccess { verifier } => request::Kind::ResetAccess(verifier),
+            Request::Reload => request::Kind::Reload(Empty {}),
             Request::Status => request::Kind::Status(Empty {}),
             Request::RecoverRanges { lost_nodes, accepts_loss, after_range } => {
                 let lost_nodes = lost_nodes.into_iter().map(|node| node.0).collect();
@@ -98,6 +100,8 @@ impl Payload for Request {
             },
             request::Kind::Rotate(it) => Request::Rotate(rotation::decode_request(it)?),
             request::Kind::OfMember(it) => Request::OfMember(rotation::decode_member_request(it)?),
+            request::Kind::ResetAccess(verifier) => Request::ResetAccess { verifier },
+            request::Kind::Reload(_) => Request::Reload,
             request::Kind::Status(_) => Request::Status,
             request::Kind::RecoverRanges(it) => Request::RecoverRanges {
                 lost_nodes: it.lost_nodes.into_iter().map(NodeId).collect(),
@@ -191,13 +195,27 @@ fn decode_rejection(proto: proto::Rejection) -> Option<Rejection> {
 }
 
 fn encode_profile(profile: Profile) -> proto::Profile {
-    let Profile { address, sql_address, locality, version, knows } = profile;
-    proto::Profile { address, sql_address, locality: locality.to_string(), version, knows: knows.to_vec() }
+    let Profile { address, sql_address, locality, version, knows, is_encrypted } = profile;
+    proto::Profile {
+        address,
+        sql_address,
+        locality: locality.to_string(),
+        version,
+        knows: knows.to_vec(),
+        is_encrypted,
+    }
 }
 
 fn decode_profile(profile: proto::Profile) -> Option<Profile> {
-    let proto::Profile { address, sql_address, locality, version, knows } = profile;
-    Some(Profile { address, sql_address, locality: locality.parse().ok()?, version, knows: knows.into() })
+    let proto::Profile { address, sql_address, locality, version, knows, is_encrypted } = profile;
+    Some(Profile {
+        address,
+        sql_address,
+        locality: locality.parse().ok()?,
+        version,
+        knows: knows.into(),
+        is_encrypted,
+    })
 }
 
 fn encode_state(state: MemberState) -> i32 {

@@ -2,7 +2,7 @@
 
 use crate::net::rotation::{MemberRequest, Successor};
 use crate::net::tls::Credentials;
-use crate::net::{CredentialStatus, RotationRequest};
+use crate::net::{CredentialStatus, RotationRequest, SqlAuthority};
 use crate::proto::admin::{self as proto, Empty, member_request::Kind};
 use crate::rotation::RotationStep;
 
@@ -22,16 +22,34 @@ fn decode_step(sent: i32) -> Option<Option<RotationStep>> {
 }
 
 pub(super) fn encode_credentials(credentials: Credentials) -> proto::Credentials {
-    let Credentials { authority, authority_key, certificate, key, serial, token, successor } = credentials;
-    let successor = successor.map(encode_successor);
-    proto::Credentials { authority, authority_key, certificate, key, serial, token, successor }
+    let Credentials { authority, authority_key, certificate, key, serial, token, successor, sql_authority } =
+        credentials;
+    let (successor, sql_authority) = (successor.map(encode_successor), sql_authority.map(encode_authority));
+    proto::Credentials { authority, authority_key, certificate, key, serial, token, successor, sql_authority }
 }
 
 pub(super) fn decode_credentials(credentials: proto::Credentials) -> Option<Credentials> {
-    let proto::Credentials { authority, authority_key, certificate, key, serial, token, successor } =
-        credentials;
+    let proto::Credentials {
+        authority,
+        authority_key,
+        certificate,
+        key,
+        serial,
+        token,
+        successor,
+        sql_authority,
+    } = credentials;
     let successor = decode_optional(successor, decode_successor)?;
-    Some(Credentials { authority, authority_key, certificate, key, serial, token, successor })
+    let sql_authority = sql_authority.map(decode_authority);
+    Some(Credentials { authority, authority_key, certificate, key, serial, token, successor, sql_authority })
+}
+
+fn encode_authority(SqlAuthority { certificate, key }: SqlAuthority) -> proto::SqlAuthority {
+    proto::SqlAuthority { certificate, key }
+}
+
+fn decode_authority(proto::SqlAuthority { certificate, key }: proto::SqlAuthority) -> SqlAuthority {
+    SqlAuthority { certificate, key }
 }
 
 /// `None` if the field is present and malformed.
@@ -40,23 +58,31 @@ pub(super) fn decode_optional<P, T>(field: Option<P>, decode: fn(P) -> Option<T>
 }
 
 fn encode_successor(successor: Successor) -> proto::Successor {
-    let Successor { serial, authority, authority_key, token, step } = successor;
-    proto::Successor { serial, authority, authority_key, token, step: encode_step(step) }
+    let Successor { serial, authority, authority_key, token, step, sql_authority } = successor;
+    let (step, sql_authority) = (encode_step(step), sql_authority.map(encode_authority));
+    proto::Successor { serial, authority, authority_key, token, step, sql_authority }
 }
 
 fn decode_successor(successor: proto::Successor) -> Option<Successor> {
-    let proto::Successor { serial, authority, authority_key, token, step } = successor;
-    Some(Successor { serial, authority, authority_key, token, step: decode_step(step)? })
+    let proto::Successor { serial, authority, authority_key, token, step, sql_authority } = successor;
+    let (step, sql_authority) = (decode_step(step)?, sql_authority.map(decode_authority));
+    Some(Successor { serial, authority, authority_key, token, step, sql_authority })
 }
 
 pub(super) fn encode_request(request: RotationRequest) -> proto::Rotate {
-    let RotationRequest { token, generation, until, only_resumes } = request;
-    proto::Rotate { token, generation, until: encode_step(until), only_resumes }
+    let RotationRequest { token, generation, until, only_resumes, replaces_sql_authority } = request;
+    proto::Rotate { token, generation, until: encode_step(until), only_resumes, replaces_sql_authority }
 }
 
 pub(super) fn decode_request(request: proto::Rotate) -> Option<RotationRequest> {
-    let proto::Rotate { token, generation, until, only_resumes } = request;
-    Some(RotationRequest { token, generation, until: decode_step(until)?, only_resumes })
+    let proto::Rotate { token, generation, until, only_resumes, replaces_sql_authority } = request;
+    Some(RotationRequest {
+        token,
+        generation,
+        until: decode_step(until)?,
+        only_resumes,
+        replaces_sql_authority,
+    })
 }
 
 pub(super) fn encode_member_request(request: MemberRequest) -> proto::MemberRequest {

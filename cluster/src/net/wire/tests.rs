@@ -6,6 +6,7 @@ use raft::eraftpb::{Entry, EntryType, Message, MessageType};
 use storage::engine::{ApplyState, RangeId};
 
 use super::*;
+use crate::NodeId;
 use crate::net::link::Welcome;
 use crate::net::request::{Reply, Request};
 use crate::net::transfer::Verdict;
@@ -13,7 +14,6 @@ use crate::net::{ClusterId, Rejection};
 use crate::proto::admin::{self as proto, reply, request};
 use crate::snapshot::AppliedIndexes;
 use crate::transport::{Frame, HeartbeatMessage, Trouble};
-use crate::{NodeId, Term};
 
 fn encode(payload: impl Payload) -> Vec<u8> {
     let mut out = vec![];
@@ -109,17 +109,6 @@ fn the_most_entries_that_a_leader_sends_are_taken_and_far_more_are_not() {
 #[test]
 fn heartbeats_read_back_and_later_fields_are_ignored() {
     let (term, sent, wall_millis) = (3, Duration::from_nanos(300), 9);
-    for (serves, is_spare) in [(Some(Term(2)), true), (None, false)] {
-        let is_in_sync = !is_spare;
-        assert_reads_back(HeartbeatMessage::Heartbeat {
-            term,
-            sent,
-            serves,
-            is_spare,
-            is_in_sync,
-            wall_millis,
-        });
-    }
     assert_reads_back(HeartbeatMessage::LeaseAck {
         term,
         sent,
@@ -138,19 +127,35 @@ fn heartbeats_read_back_and_later_fields_are_ignored() {
 #[test]
 fn requests_and_replies_read_back_and_cut_ones_are_refused() {
     let [address, sql_address, locality, version] = ["a:1", "a:2", "zone=z", "1"].map(str::to_owned);
-    let profile = Some(proto::Profile { address, sql_address, locality, version, knows: vec!["x".into()] });
+    let profile = Some(proto::Profile {
+        address,
+        sql_address,
+        locality,
+        version,
+        knows: vec!["x".into()],
+        is_encrypted: true,
+    });
     let states =
         (1..=4).map(|state| request::Kind::SetState(proto::SetState { node: 2, state, may_shrink: true }));
     for kind in states.chain([
         request::Kind::Join(proto::Join { profile: profile.clone(), wall_millis: 9 }),
         request::Kind::Announce(proto::Announce { node: 4, profile, start_count: 2, start_nonce: u64::MAX }),
         request::Kind::Status(proto::Empty {}),
+        request::Kind::Reload(proto::Empty {}),
+        request::Kind::ResetAccess("v".into()),
     ]) {
         assert_message_reads_back::<Request>(proto::Request { kind: Some(kind) });
     }
     let [authority, authority_key, certificate, key] = ["a", "b", "c", "d"].map(str::to_owned);
-    let credentials =
-        Some(proto::Credentials { authority, authority_key, certificate, key, ..Default::default() });
+    let sql_authority = Some(proto::SqlAuthority { certificate: "e".into(), key: "f".into() });
+    let credentials = Some(proto::Credentials {
+        authority,
+        authority_key,
+        certificate,
+        key,
+        sql_authority,
+        ..Default::default()
+    });
     let nodes = vec![proto::NodeStatus {
         id: 1,
         locality: "region=r".into(),

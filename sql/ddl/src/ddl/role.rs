@@ -1,9 +1,11 @@
 //! CREATE ROLE, ALTER ROLE and DROP ROLE. Passwords are stored as SCRAM-SHA-256 verifiers only.
 //!
 //! - `authority`: who may act on a role. `membership`: GRANT and REVOKE of roles.
+//! - `superusers`: one of them can always log in.
 
 pub(super) mod authority;
 pub(super) mod membership;
+pub mod superusers;
 
 use sql_catalog::catalog::{Descriptor, RoleDescriptor, is_md5_hash};
 use sql_catalog::privilege::member;
@@ -60,7 +62,9 @@ pub(super) async fn alter(name: &RoleName, options: &[RoleOption], cx: &mut Exec
     let mut role = by_oid(resolve(name, cx)?, cx)?;
     reject_reserved_change(&role)?;
     authority::may_alter(&role, options, cx)?;
+    let old = role.clone();
     apply(&mut role, options, cx)?;
+    superusers::require_another(&old, Some(&role), cx).await?;
     let members = options.iter().filter_map(|option| match option {
         RoleOption::Members(members) => Some(members),
         _ => None,
@@ -229,6 +233,7 @@ async fn drop_role(role: RoleDescriptor, cx: &mut ExecContext<'_>) -> Result<()>
         let message = format!("cannot drop role {} because it is required by the database system", role.name);
         return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message));
     }
+    superusers::require_another(&role, None, cx).await?;
     owner::reject_dependents(&role, cx).await?;
     let roles = cx.txn.catalog().snapshot().objects().filter_map(|d| match &**d {
         Descriptor::Role(r) if r.memberships.iter().any(|m| m.role == role.oid) => Some(r.clone()),
