@@ -10,8 +10,10 @@
 //! A segment has the versions above its `from` and up to its `to`, in sorted export files that are numbered from 0. A segment
 //! is complete once its last file exists. Segments may overlap: `compact` merges small ones, and `read` follows that.
 //!
-//! While an epoch waits for an unavailable range, a `partial` one beside it has the commits of the other ranges.
+//! While an epoch waits for an unavailable range, a `partial` one beside it has the commits of the other ranges. `bounds`
+//! records where the archive begins and ends.
 
+pub(crate) mod bounds;
 pub(crate) mod compact;
 pub(crate) mod partial;
 pub(crate) mod read;
@@ -98,7 +100,8 @@ pub(crate) fn write(
     }
     feed.versions(window, |key, value| segment.add(key, value))?;
     confirm()?;
-    segment.finish()
+    segment.finish()?;
+    if epoch.is_partial { Ok(()) } else { bounds::record_end(work, repository, epoch, window.to()) }
 }
 
 /// Begins the next file when one is full, or when the keys stop ascending.

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use storage::Ts;
 
+use crate::archive::bounds::Bounds;
 use crate::archive::{ARCHIVE, ArchiveEpoch, SegmentFile};
 use crate::manifest::MANIFESTS;
 use crate::owner::Owner;
@@ -28,6 +29,7 @@ pub struct Contents {
     pub(crate) epochs: BTreeMap<Ts, Written>,
     /// All files of the archive, whether they count or not.
     pub(crate) archive: Vec<Listed>,
+    pub(crate) bounds: Bounds,
 }
 
 /// An epoch with its complete segments.
@@ -52,8 +54,9 @@ impl Contents {
             contents.foreign =
                 contents.backups.extract_if(.., |backup| backup.cluster.is_some_and(is_foreign)).collect();
         }
-        contents.add_archive(repository.store.list(work, ARCHIVE)?);
-        Ok(contents)
+        let (bounds, archive) = Bounds::around(work, repository, || repository.store.list(work, ARCHIVE))?;
+        contents.add_archive(archive);
+        Ok(Contents { bounds, ..contents })
     }
 
     pub(crate) fn read_manifests(work: &Work, repository: &Repository) -> Result<Contents> {

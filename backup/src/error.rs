@@ -22,9 +22,14 @@ pub enum Error {
     Damaged { file: String, what: String },
     #[error("backup file \"{file}\" was written by a newer version of phantomdb: it has {what}")]
     Newer { file: String, what: String },
-    /// The restore needs keys that a partial epoch of the archive omits.
-    #[error("the archive lacks some of these rows at that time, because their range was unavailable")]
+    /// The restore needs keys that a partial backup, or a partial epoch of the archive, omits.
+    #[error("the backups lack some of these rows at that time, because their range was unavailable")]
     Omitted,
+    /// A backup of the cluster has had to leave out some tables.
+    #[error(
+        "a range is unavailable, so backup {id} is partial: it serves only RESTORE DATABASE and RESTORE TABLE of the tables in other ranges"
+    )]
+    Partial { id: crate::BackupId },
     /// The work was cancelled.
     #[error("the backup was given up")]
     Cancelled,

@@ -2,15 +2,20 @@
 //!
 //! A writer reads the file before each backup, manifest, segment, compaction and prune. Another cluster becomes the owner
 //! when the operator says so (`OwnershipPolicy::TakeOver`), or when it was restored from here and the owner's archive has stopped.
+//!
+//! The file also has the timeline of each owner, which the writer brings up to date on the same occasions (`plan::times`).
 
 use std::fmt;
+use std::sync::Arc;
 use std::time::Duration;
 
+use cluster::Timeline;
 use object_store::PutMode;
 use serde::{Deserialize, Serialize};
 use storage::Ts;
 
 use crate::contents::Written;
+use crate::error::wrong;
 use crate::manifest::{Hex, number};
 use crate::state::BackupState;
 use crate::{Contents, Error, Repository, Result, Work};
@@ -38,6 +43,8 @@ pub(crate) struct Owner {
     pub(crate) cluster: ClusterId,
     /// Their backups belong here too.
     previous: Vec<ClusterId>,
+    #[serde(default)]
+    timelines: Vec<(ClusterId, Timeline)>,
 }
 
 /// A repository as it was when a cluster was restored from it.
@@ -55,6 +62,8 @@ pub(crate) struct Writer {
     pub(crate) origin: Option<Origin>,
     pub(crate) state: BackupState,
     pub(crate) now: Ts,
+    pub(crate) timeline: Arc<Timeline>,
+    pub(crate) is_encrypted: bool,
 }
 
 impl fmt::Display for ClusterId {
@@ -75,6 +84,16 @@ impl Owner {
             Ok(_) => Err(repository.damaged(OWNER, "it belongs to another location")),
             Err(error) => Err(repository.damaged(OWNER, error)),
         }
+    }
+
+    pub(crate) fn timeline(&self, cluster: ClusterId) -> Option<&Timeline> {
+        self.timelines.iter().find(|(of, _)| *of == cluster).map(|(_, timeline)| timeline)
+    }
+
+    fn with_timeline(mut self, timeline: &Timeline) -> Owner {
+        self.timelines.retain(|(of, _)| *of != self.cluster);
+        self.timelines.push((self.cluster, timeline.clone()));
+        self
     }
 
     /// All that have owned the repository.
@@ -101,11 +120,23 @@ impl Writer {
         repository: &Repository,
         ownership: OwnershipPolicy,
     ) -> Result<()> {
+        require_passphrase(self.is_encrypted, repository.is_encrypted())?;
         let owner = match Owner::read(work, repository) {
-            Ok(Some(owner)) if owner.cluster == self.cluster => return Ok(()),
+            Ok(Some(owner)) if owner.cluster == self.cluster => {
+                if owner.timeline(self.cluster) == Some(&*self.timeline) {
+                    return Ok(());
+                }
+                return repository.put_json(
+                    work,
+                    OWNER,
+                    &owner.with_timeline(&self.timeline),
+                    PutMode::Overwrite,
+                );
+            }
             Err(Error::Damaged { .. }) if ownership == OwnershipPolicy::TakeOver => None,
             owner => owner?,
         };
+        let timelines = owner.as_ref().map(|owner| owner.timelines.clone()).unwrap_or_default();
         let (mut previous, is_free): (Vec<_>, _) = match owner {
             Some(owner) => (owner.clusters().collect(), false),
             None => {
@@ -120,8 +151,8 @@ impl Writer {
             OwnershipPolicy::IfFree => return Err(not_owner(repository, previous.pop())),
         };
         previous.dedup();
-        let owner = Owner { repository: repository.id.clone(), cluster: self.cluster, previous };
-        repository.put_json(work, OWNER, &owner, mode)?;
+        let owner = Owner { repository: repository.id.clone(), cluster: self.cluster, previous, timelines };
+        repository.put_json(work, OWNER, &owner.with_timeline(&self.timeline), mode)?;
         require_owner(work, repository, self.cluster)?;
         tracing::info!(location = repository.store.name(), cluster = %self.cluster, "this cluster owns a backup location");
         Ok(())
@@ -142,7 +173,8 @@ impl Writer {
         let Some(origin) = self.origin.as_ref().filter(|origin| origin.repository == repository.id) else {
             return Ok(false);
         };
-        let mut silence = Duration::from_millis(self.now.millis().saturating_sub(origin.last_write.millis()));
+        // This cluster has measured only the time since its restore. The rest would depend on two wall clocks.
+        let mut silence = self.timeline.elapsed(origin.last_write, self.now);
         while Origin::of(repository, &Contents::read(work, repository)?) == self.origin {
             if silence >= HEARTBEAT_TIMEOUT {
                 return Ok(true);
@@ -155,6 +187,16 @@ impl Writer {
         }
         Ok(false)
     }
+}
+
+/// The rows of a cluster that encrypts them at rest never reach a location as plaintext.
+pub(crate) fn require_passphrase(is_cluster_encrypted: bool, has_passphrase: bool) -> Result<()> {
+    if is_cluster_encrypted && !has_passphrase {
+        return wrong(
+            "the data is encrypted at rest, so its backups must be too: use a location with a passphrase_file",
+        );
+    }
+    Ok(())
 }
 
 pub(crate) fn require_owner(work: &Work, repository: &Repository, cluster: ClusterId) -> Result<()> {

@@ -7,8 +7,10 @@
 //! | `manifests/<id>` | a complete backup (`manifest`) |
 //! | `backups/<id>/rows-<n>`, `chunks-<n>` | its parts (`take`) |
 //! | `archive/<epoch>/<segment>` | commits (`archive`) |
+//! | `PRUNED`, `ends/<epoch>` | where the archive begins and ends (`archive::bounds`) |
+//! | `probe-<random>/probe` | for a moment, a file that all nodes have to see (`service::probe`) |
 //!
-//! No file but `OWNER` changes once it is there.
+//! Only `OWNER` and the bounds change once they are there.
 
 use std::io::Read;
 use std::num::NonZeroU32;
@@ -118,6 +120,10 @@ impl Repository {
         Ok(marker(work, &self.store)?.ok_or_else(|| no_backups(&self.store))?.id == self.id)
     }
 
+    pub fn is_encrypted(&self) -> bool {
+        self.key.is_some()
+    }
+
     /// Returns the bytes of the file.
     pub(crate) fn put(&self, work: &Work, name: &str, body: &[u8]) -> Result<u64> {
         let format = self.format_read().max((self.format_of_source)());
@@ -196,6 +202,11 @@ fn marker(work: &Work, store: &Store) -> Result<Option<Marker>> {
         .map_err(|error| Error::Damaged { file: store.show(MARKER), what: error.to_string() })
 }
 
+/// Fails unless a location holds a repository.
+pub(crate) fn require_repository(work: &Work, store: &Store) -> Result<()> {
+    marker(work, store)?.map(drop).ok_or_else(|| no_backups(store))
+}
+
 fn no_backups(store: &Store) -> Error {
     Error::Wrong(format!("there are no backups at {}: it has no file {MARKER}", store.name()))
 }
@@ -209,7 +220,7 @@ fn error_of(fault: Fault, file: String) -> Error {
 }
 
 /// The file's bytes without the line end.
-fn passphrase(file: &str) -> Result<Vec<u8>> {
+pub(crate) fn passphrase(file: &str) -> Result<Vec<u8>> {
     let (mut bytes, shown) = (vec![], file.escape_debug());
     // Opening a pipe would block forever.
     let read = std::fs::metadata(file).and_then(|metadata| match metadata.is_file() {

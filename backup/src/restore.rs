@@ -21,11 +21,24 @@ pub struct Restore {
 }
 
 impl Restore {
+    /// `RestoreTarget::at` is a wall-clock time here.
     pub fn new(work: &Work, repository: Repository, restore_target: RestoreTarget) -> Result<Restore> {
         let contents = Contents::read(work, &repository)?;
+        let at = restore_target
+            .at
+            .map(|at| contents.timestamp_at(at, restore_target.backup.as_ref()))
+            .transpose()?;
+        Restore::to_timestamp(repository, contents, RestoreTarget { at, ..restore_target })
+    }
+
+    pub(crate) fn to_timestamp(
+        repository: Repository,
+        contents: Contents,
+        restore_target: RestoreTarget,
+    ) -> Result<Restore> {
         Ok(Restore {
             plan: contents
-                .plan_partial(&restore_target)
+                .plan_with_omissions(&restore_target)
                 .map_or_else(|| contents.plan(&restore_target), Ok)?,
             repository: Arc::new(repository),
             contents,
@@ -57,14 +70,14 @@ impl Restore {
         }
     }
 
-    /// Plans again without the backup or the partial epoch that a snapshot's error is about. Fails if the error is of another kind, or no other
+    /// Plans again without the backup or the omissions that a snapshot's error is about. Fails if the error is of another kind, or no other
     /// backup serves.
     pub fn fall_back(&mut self, error: Error) -> Result<()> {
         let partial = match error {
-            Error::Omitted if self.plan.is_partial() => None,
+            Error::Omitted if self.plan.omits_rows() && self.restore_target.backup.is_none() => None,
             error => {
                 self.contents.mark_damaged(&self.repository, error)?;
-                self.contents.plan_partial(&self.restore_target).filter(|_| self.plan.is_partial())
+                self.contents.plan_with_omissions(&self.restore_target).filter(|_| self.plan.omits_rows())
             }
         };
         self.plan = partial.map_or_else(|| self.contents.plan(&self.restore_target), Ok)?;
@@ -73,7 +86,7 @@ impl Restore {
 
     /// Whether `fall_back` could find another plan.
     pub fn has_fallback(&self) -> bool {
-        self.plan.is_partial()
+        self.plan.omits_rows()
             || self.contents.backups.len() > 1
                 && (self.restore_target.backup.is_none() || self.restore_target.at.is_some())
     }
@@ -100,15 +113,22 @@ impl Restore {
             }
         }
         let has_more = |written: &Written| written.epoch.is_partial && written.end() > plan.ts;
-        if restore_target.at.is_none() && contents.epochs.values().any(has_more) {
+        let is_newer = contents.backups.iter().any(|backup| backup.is_partial() && backup.ts > plan.ts);
+        if restore_target.at.is_none() && (is_newer || contents.epochs.values().any(has_more)) {
             warnings.push(
-                "a range was unavailable, so the archive has later commits only for other tables".to_owned(),
+                "a range was unavailable, so the backups have later commits only for other tables".to_owned(),
             );
+            may_be_older = true;
+        }
+        if let Some(lost) = contents.lost_ends().find(|(_, to)| restore_target.at.is_none() && *to > plan.ts)
+        {
+            warnings.push(contents.describe_gap(lost));
+            may_be_older = true;
         }
         may_be_older |=
             !warnings.is_empty() && contents.epochs.values().any(|written| written.end() > plan.ts);
         if may_be_older && restore_target.at.is_none() {
-            warnings.push(format!("commits after {} are not restored", time(plan.ts)));
+            warnings.push(format!("commits after {} are not restored", time(plan.time)));
         }
         warnings
     }

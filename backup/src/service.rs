@@ -1,10 +1,11 @@
 //! The backups of one lease: those that are requested (`request`), and those of each `schedule`, with its `archiver`.
-//! Followers write `shares` of them (`share_writer`).
+//! Followers write `shares` of them (`share_writer`). A `probe` checks that all nodes can use a schedule's location.
 //!
 //! A recovery that loses data removes rows without a version that says so. Nothing that was written before it can be built on: the
 //! archive begins a new history, and the next backup is full.
 
 mod archiver;
+mod probe;
 mod request;
 mod schedule;
 mod share_writer;
@@ -21,12 +22,15 @@ use parking_lot::Mutex;
 use storage::Ts;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
-use txn::{ReadView, TxnDb, Uncancellable};
+use txn::{ReadView, SpanPin, TxnDb, Uncancellable};
 
 use crate::error::wrong;
+use crate::owner::require_passphrase;
 use crate::state::{Remembered, Scheduled, Target};
 use crate::store::Location;
-use crate::{ClusterId, Error, OwnershipPolicy, Repository, RepositoryConfig, Result, Schedule, Work};
+use crate::{
+    ClusterId, DroppedSpans, Error, OwnershipPolicy, Repository, RepositoryConfig, Result, Schedule, Work,
+};
 
 /// Each archive copies all commits.
 const MAX_SCHEDULES: usize = 8;
@@ -34,6 +38,7 @@ const MAX_SCHEDULES: usize = 8;
 /// See the module documentation.
 pub struct Service {
     db: Arc<TxnDb>,
+    dropped_spans: DroppedSpans,
     state: Arc<Remembered>,
     /// By the schedule's id.
     runs: Mutex<HashMap<u32, Arc<Run>>>,
@@ -65,8 +70,12 @@ struct Now {
     wanted: Ts,
     /// Keeps garbage collection below what the state has as archived.
     held: Option<ReadView>,
+    /// Keeps the versions that the partial epochs omit.
+    omitted: Option<SpanPin>,
     backup_error: Option<String>,
     archive_error: Option<String>,
+    /// Why a follower cannot use the location.
+    probe_error: Option<String>,
 }
 
 #[derive(Clone, Debug)]
@@ -81,10 +90,10 @@ pub struct ScheduleStatus {
 
 impl Service {
     /// Must be called before garbage collection first runs: from here on it waits for the archives.
-    pub async fn open(db: Arc<TxnDb>) -> Result<Arc<Service>> {
+    pub async fn open(db: Arc<TxnDb>, dropped_spans: DroppedSpans) -> Result<Arc<Service>> {
         let state = Remembered::load(&db).await?;
         let (runs, target_locks, running, followers, stopping) = Default::default();
-        let service = Service { db, state, runs, target_locks, running, followers, stopping };
+        let service = Service { db, dropped_spans, state, runs, target_locks, running, followers, stopping };
         service.state.get().schedules.into_iter().for_each(|scheduled| drop(service.enter(scheduled)));
         Ok(Arc::new(service))
     }
@@ -122,6 +131,12 @@ impl Service {
         self.state.cluster()
     }
 
+    /// Fails if the place would get the rows of an encrypted cluster as plaintext. Writers check that too, but only after a new location
+    /// has been marked as unencrypted.
+    pub fn check_passphrase(&self, place: &RepositoryConfig) -> Result<()> {
+        require_passphrase(self.state.is_encrypted(), place.passphrase_file.is_some())
+    }
+
     /// Opens a repository for writing.
     async fn claim(
         &self,
@@ -149,8 +164,9 @@ impl Service {
         let target =
             Target { location: Location::parse(&schedule.place.location)?.identity(), database: None };
         let mut scheduled =
-            Scheduled { schedule, target, repository: None, is_paused: false, archived: None };
+            Scheduled { schedule, target, repository: None, is_paused: false, archived: None, partial: None };
         check_room(&self.state.get().schedules, &scheduled)?;
+        self.require_shared(&scheduled.schedule.place).await?;
         create(scheduled.schedule.place.clone()).await?;
         scheduled.repository = Some(self.claim(&scheduled.schedule.place, ownership).await?.0.id);
         let service = self.clone();
@@ -197,16 +213,22 @@ impl Service {
                 last_backup: last.map(|last| last.ts),
                 last_full_backup: last.map(|last| last.full),
                 archived_until: now.archived_until,
-                error: now.archive_error.clone().or_else(|| now.backup_error.clone()),
+                error: [&now.archive_error, &now.backup_error, &now.probe_error]
+                    .into_iter()
+                    .flatten()
+                    .next()
+                    .cloned(),
             })
         };
         state.schedules.iter().filter_map(status).collect()
     }
 
-    fn enter(&self, Scheduled { schedule, target, archived, .. }: Scheduled) -> Arc<Run> {
+    fn enter(&self, Scheduled { schedule, target, archived, partial, .. }: Scheduled) -> Arc<Run> {
         let archived_until = archived.map(|archived| archived.until);
-        let held = archived_until.map(|until| self.db.view(until).pinned());
-        let now = Mutex::new(Now { archived_until, held, ..Now::default() });
+        let partial_until = partial.as_ref().map(|partial| partial.until);
+        let held = partial_until.or(archived_until).map(|until| self.db.view(until).pinned());
+        let omitted = partial.zip(archived_until).map(|(it, ts)| self.db.pin_spans(it.omitted.spans(), ts));
+        let now = Mutex::new(Now { archived_until, partial_until, held, omitted, ..Now::default() });
         let run = Arc::new(Run {
             schedule,
             target,
@@ -221,6 +243,8 @@ impl Service {
     fn spawn(self: &Arc<Self>, run: &Arc<Run>) {
         run.tasks
             .spawn(run.ending.clone().run_until_cancelled_owned(schedule::run(self.clone(), run.clone())));
+        run.tasks
+            .spawn(run.ending.clone().run_until_cancelled_owned(probe::watch(self.clone(), run.clone())));
         if run.schedule.archive {
             run.tasks.spawn(archiver::run(self.clone(), run.clone()));
         }

@@ -21,6 +21,7 @@ use storage::Ts;
 use storage::engine::{AnySnapshot, ReadMode, Snapshot as _, Span};
 use storage::key::{prefix_end, table_prefix};
 use storage::mvcc;
+use storage::vfs::encrypts_temporary_files;
 use txn::{Key, SpanSet, TxnDb, TxnOptions, Uncancellable};
 
 use crate::manifest::{Hex, number};
@@ -67,9 +68,39 @@ pub(crate) struct Scheduled {
     pub(crate) repository: Option<Hex>,
     pub(crate) is_paused: bool,
     pub(crate) archived: Option<Archived>,
+    /// It is present while the archive is complete only up to `archived`, because a range is unavailable.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) partial: Option<PartlyArchived>,
 }
 
-/// How far the archive is known to be complete. Garbage collection stays below it.
+/// How far the partial epochs have come. Garbage collection stays below it, and spares the spans that they omit.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct PartlyArchived {
+    /// The start of the last one.
+    #[serde(with = "number")]
+    pub(crate) epoch: Ts,
+    #[serde(with = "number")]
+    pub(crate) until: Ts,
+    pub(crate) omitted: HexSpans,
+    /// The unavailable spans that no epoch needs, because they had been dropped where the complete one ends.
+    pub(crate) dropped: HexSpans,
+}
+
+/// Spans as they are stored: each is a pair of keys in hexadecimal digits.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct HexSpans(Vec<(Hex, Hex)>);
+
+impl HexSpans {
+    pub(crate) fn of(spans: &SpanSet) -> HexSpans {
+        HexSpans(spans.iter().map(|span| (Hex(span.lo.clone()), Hex(span.hi.clone()))).collect())
+    }
+
+    pub(crate) fn spans(&self) -> SpanSet {
+        self.0.iter().map(|(Hex(lo), Hex(hi))| Span { lo: lo.clone(), hi: hi.clone() }).collect()
+    }
+}
+
+/// How far the archive is known to be complete. Garbage collection stays below it, unless partial epochs continue it.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct Archived {
     #[serde(with = "number")]
@@ -156,6 +187,12 @@ impl Remembered {
         self.cluster.get().copied()
     }
 
+    /// Whether this node or another member has a master key.
+    pub(crate) fn is_encrypted(&self) -> bool {
+        encrypts_temporary_files()
+            || self.db.node().is_some_and(|node| !node.members().encrypted().is_empty())
+    }
+
     /// The first call commits the cluster's id, even if the caller is cancelled.
     pub(crate) fn writer(self: &Arc<Self>) -> Uncancellable<Result<Writer>> {
         let own = self.clone();
@@ -163,7 +200,14 @@ impl Remembered {
             let drawn = ClusterId(rand::random());
             let store = || async { write(&own.db, Row::Cluster, &drawn).await.map(|()| drawn) };
             let cluster = *own.cluster.get_or_try_init(store).await?;
-            Ok(Writer { cluster, origin: own.origin.clone(), state: own.get(), now: own.db.clock() })
+            Ok(Writer {
+                cluster,
+                origin: own.origin.clone(),
+                state: own.get(),
+                now: own.db.clock(),
+                timeline: own.db.timeline(),
+                is_encrypted: own.is_encrypted(),
+            })
         })
     }
 

@@ -1,5 +1,6 @@
 //! Reads a whole repository to verify that it can be restored.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -33,6 +34,7 @@ pub fn verify(
     let faults = std::mem::take(&mut contents.unreadable);
     let mut found = Verified { backups: contents.backups.len(), faults, ..Verified::default() };
     found.faults.extend(ownership_faults(&repository, &mut contents));
+    found.faults.append(&mut contents.bounds.damaged);
     for backup in &contents.backups {
         found.faults.extend(contents.chain(backup).err());
         for part in 0..backup.parts.len() {
@@ -130,24 +132,28 @@ fn count(file: &KvfReader) -> Result<u64> {
     Ok(entries)
 }
 
-/// Segments that are missing between others or behind a backup, or the lack of a backup to begin with.
+/// Segments that are missing between others, at the end or behind a backup, or the lack of a backup to begin with.
 fn gaps(contents: &Contents) -> Vec<Error> {
-    let mut gaps = vec![];
+    let mut spans = BTreeSet::from_iter(contents.lost_ends());
     for written in contents.epochs.values() {
         let parent = written.epoch.parent.and_then(|start| contents.epochs.get(&start));
         let mut end = parent.map(|parent| parent.end().min(written.epoch.from));
         for (from, to) in &written.runs {
-            if let Some(end) = end.replace(*to).filter(|end| end < from) {
-                gaps.push(Error::Wrong(format!(
-                    "the archive lacks the commits from {} to {}",
-                    time(end),
-                    time(*from)
-                )));
-            }
+            spans.extend(end.replace(*to).filter(|end| end < from).map(|end| (end, *from)));
         }
     }
+    let mut gaps = Vec::from_iter(spans.into_iter().map(|gap| contents.describe_gap(gap)).map(Error::Wrong));
+    let lost_start = contents.lost_start().map(|ts| {
+        format!("the backup of {}, which the archive follows, is missing", time(contents.time_of(ts)))
+    });
+    gaps.extend(lost_start.map(Error::Wrong));
     // `prune` keeps the other backups of a chain for longer than their archive.
-    for backup in chain_ends(contents).filter(|backup| contents.lacks_archive(backup)) {
+    let needs_archive = |backup: &&Manifest| {
+        contents.keeps_archive_of(backup) || chain_ends(contents).any(|end| end.id == backup.id)
+    };
+    for backup in
+        contents.backups.iter().filter(|backup| contents.lacks_archive(backup)).filter(needs_archive)
+    {
         gaps.push(Error::Wrong(format!("the archive lacks the commits after backup {}", backup.id)));
     }
     if gaps.is_empty() && (contents.backups.is_empty() || !contents.epochs.is_empty()) {

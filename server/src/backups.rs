@@ -20,6 +20,7 @@ use sql::shared::backups::{
 use sql::{Oid, Result, SqlError, SqlState};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use storage::Ts;
 use txn::TxnDb;
 
 /// The backups of one lease.
@@ -32,17 +33,17 @@ pub(crate) struct LeaderBackups {
 
 impl LeaderBackups {
     pub(crate) async fn open(db: &Arc<TxnDb>, dir: &Path) -> backup::Result<Arc<LeaderBackups>> {
-        let service = Service::open(db.clone()).await?;
+        let service = Service::open(db.clone(), dropped_spans()).await?;
         let data_dir = std::path::absolute(dir).unwrap_or_else(|_| dir.to_owned());
         Ok(Arc::new(LeaderBackups { service, db: db.clone(), data_dir }))
     }
 
-    fn require_elsewhere(&self, place: &backup::RepositoryConfig) -> Result<()> {
+    fn check_place(&self, place: &backup::RepositoryConfig) -> Result<()> {
         if Path::new(&place.location).starts_with(&self.data_dir) {
             let message = "the location lies in the data directory, and would be lost with it";
             return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
         }
-        Ok(())
+        self.service.check_passphrase(place).map_err(sql_error)
     }
 }
 
@@ -58,8 +59,9 @@ impl Backups for LeaderBackups {
         let (place, ownership) = (place_of(place), ownership_policy(take_over));
         let order = TakeRequest { place, ownership, incremental, database, pid: Some(pid), schedule: None };
         async move {
-            self.require_elsewhere(&order.place)?;
-            Ok(taken(&self.service.take(order).await.map_err(sql_error)?))
+            self.check_place(&order.place)?;
+            let backup = self.service.take(order).await.map_err(sql_error)?;
+            Ok(taken(&backup, self.db.timeline().time_of(backup.ts)))
         }
         .boxed()
     }
@@ -77,7 +79,8 @@ impl Backups for LeaderBackups {
         let (place, scratch) = (place_of(place), self.data_dir.clone());
         async move {
             if target.at.is_some() || target.backup.is_none() {
-                self.service.catch_up(&place, target.at).await.map_err(sql_error)?;
+                let at = target.at.and_then(|time| self.db.timeline().timestamps_at(time).pop());
+                self.service.catch_up(&place, at).await.map_err(sql_error)?;
             }
             let cluster = self.service.cluster();
             let opened = Work::run(move |work| {
@@ -101,9 +104,13 @@ impl Backups for LeaderBackups {
                 backups: contents
                     .backups
                     .iter()
-                    .map(|backup| (taken(backup), backup.database.clone()))
+                    .map(|backup| (taken(backup, contents.time_of(backup.ts)), backup.database.clone()))
                     .collect(),
-                spans: contents.restorable().into_iter().filter(|(first, last)| first != last).collect(),
+                spans: contents
+                    .restorable_times()
+                    .into_iter()
+                    .filter(|(first, last)| first != last)
+                    .collect(),
                 warnings: contents.unreadable.iter().map(ToString::to_string).collect(),
             })
         });
@@ -115,7 +122,7 @@ impl Backups for LeaderBackups {
         let schedule =
             backup::Schedule { id, name, place: place_of(place), every, full_every, keep, archive };
         async move {
-            self.require_elsewhere(&schedule.place)?;
+            self.check_place(&schedule.place)?;
             self.service.add_schedule(schedule, ownership_policy(take_over)).await.map_err(sql_error)
         }
         .boxed()
@@ -165,9 +172,9 @@ impl Backups for LeaderBackups {
     }
 }
 
-fn taken(backup: &Manifest) -> Taken {
+fn taken(backup: &Manifest, time: Ts) -> Taken {
     let (entries, bytes) = (backup.entries(), backup.bytes());
-    Taken { id: backup.id.0.clone(), incremental: backup.parent.is_some(), ts: backup.ts, entries, bytes }
+    Taken { id: backup.id.0.clone(), incremental: backup.parent.is_some(), ts: time, entries, bytes }
 }
 
 fn ownership_policy(take_over: bool) -> OwnershipPolicy {
@@ -191,6 +198,7 @@ fn sql_error(error: backup::Error) -> SqlError {
                 .with_hint("Use another location. If this cluster replaces that one, add WITH (take_over).");
         }
         Error::Wrong(_) | Error::Omitted => SqlState::INVALID_PARAMETER_VALUE,
+        Error::Partial { .. } => SqlState::SYSTEM_ERROR,
         Error::Taken(_) => SqlState::DUPLICATE_OBJECT,
         Error::Store { .. } | Error::Storage(storage::Error::Io { .. }) => SqlState::IO_ERROR,
         Error::Storage(error) => return error.into(),

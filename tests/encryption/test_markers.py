@@ -135,14 +135,14 @@ class Encrypted(unittest.TestCase):
     @long
     def test_a_restore_under_another_key(self):
         source, target = self.enterContext(self.node()), self.node()
-        location = source.directory / "backups"
-        with contextlib.closing(source.admin.connect()) as connection:
-            connection.cursor().execute(f"CREATE BACKUP SCHEDULE s TO '{location}'")
-            self.assertEqual("but the backup is not" in "".join(connection.notices), self.encrypted)
+        location, passphrase = source.directory / "backups", source.directory / "passphrase"
+        passphrase.write_text(secrets.token_hex())
+        source.admin.sql(f"CREATE BACKUP SCHEDULE s TO '{location}' WITH (passphrase_file = '{passphrase}')")
         source.admin.until("SELECT last_backup IS NOT NULL FROM pg_backup_schedules")
         self.load(source, 5000)
         source.admin.until(f"SELECT archived_until > '{source.admin.value('SELECT now()')}' FROM pg_backup_schedules")
         command = ["env", *target.variables, BINARY, "restore", "--from", location, "--data-dir", target.data]
+        command.append(f"--passphrase-file={passphrase}")
         with subprocess.Popen(command + target.key_options, env=ENVIRONMENT, stdout=subprocess.DEVNULL) as target.process:
             with repeating(lambda: self.search.scan(target)):
                 self.assertEqual(target.process.wait(TIMEOUT), 0)

@@ -17,6 +17,11 @@ impl TxnDb {
         self.backend.node().map_or(cluster::Format::CURRENT, cluster::Node::format)
     }
 
+    /// The node that this runs on. `None`: the engine is used without one.
+    pub fn node(&self) -> Option<&cluster::Node> {
+        self.backend.node()
+    }
+
     /// Where keys lie.
     pub fn ranges(&self) -> &Ranges {
         self.backend.ranges()

@@ -16,6 +16,7 @@ use tokio::runtime::Handle;
 use tokio_util::task::AbortOnDropHandle;
 use txn::{ClosedTimestamp, Replica};
 
+use super::probe;
 use super::shares::MAX_FIELDS;
 use crate::error::wrong;
 use crate::manifest::Part;
@@ -63,6 +64,12 @@ impl Writer {
         let Some(request) = cluster::proto::decode::<proto::Share>(body, MAX_FIELDS) else {
             return wrong("the request is malformed");
         };
+        if let Some(asked) = request.probe.clone() {
+            let place = place_of(&request);
+            return Work::run(move |work| probe::answer(work, &place, &asked))
+                .await
+                .map(|()| Written::default());
+        }
         let applied =
             |it: &proto::Applied| (RangeId(it.range), ApplyState { applied: it.index, term: it.term });
         let applied_indexes = request.applied.iter().map(applied).collect();
@@ -104,12 +111,8 @@ impl Writer {
         if let Some(last) = self.last.lock().clone().filter(|last| last.id.0 == request.backup) {
             return Ok(last);
         }
-        let place = RepositoryConfig {
-            location: request.location.clone(),
-            passphrase_file: request.passphrase_file.clone(),
-        };
         let node = self.node.clone();
-        let repository = Repository::open(work, &place)?.for_source(move || node.format());
+        let repository = Repository::open(work, &place_of(request))?.for_source(move || node.format());
         let Some(id) = BackupId::parse(&request.backup).filter(|_| repository.id.0 == request.repository)
         else {
             return wrong("this node finds other backups at the location");
@@ -121,6 +124,10 @@ impl Writer {
         let parent = request.parent.as_ref().map(read).transpose()?;
         Ok(self.last.lock().insert(Arc::new(Opened { id, repository, parent })).clone())
     }
+}
+
+fn place_of(request: &proto::Share) -> RepositoryConfig {
+    RepositoryConfig { location: request.location.clone(), passphrase_file: request.passphrase_file.clone() }
 }
 
 fn encode(Part { first, number, entries, bytes }: Part) -> proto::Part {

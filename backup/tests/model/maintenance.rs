@@ -77,3 +77,37 @@ async fn verify_fails_without_the_archive_and_without_a_backup() {
         assert!(world.faults().await[0].starts_with(fault));
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn verify_finds_what_is_missing_at_either_end_of_the_archive() {
+    let mut world = filled(4, 100, 10).await;
+    world.schedule().await;
+    for is_incremental in [true, false] {
+        world.change_something().await;
+        world.archived().await;
+        world.back_up(is_incremental).await;
+    }
+    world.change_something().await;
+    world.archived().await;
+    world.service.stop().await;
+    let now = world.db.now().await.unwrap();
+    world.with(move |work, it| backup::prune(work, &it, now, Duration::from_secs(3600))).await.unwrap();
+    let [mut segments, mut manifests] =
+        ["archive", "manifests"].map(|name| files(&world.directory().join(name)));
+    segments.sort();
+    manifests.sort_by_key(|file| file.metadata().unwrap().modified().unwrap());
+    for (lost, fault) in [
+        (&segments[..1], "the archive lacks the commits after backup"),
+        (&manifests[..2], "which the archive follows, is missing"),
+        (&segments[segments.len() - 1..], "the archive lacks the commits from"),
+    ] {
+        assert_eq!(world.faults().await, [""; 0]);
+        let whole = Vec::from_iter(lost.iter().map(|file| fs::read(file).unwrap()));
+        lost.iter().for_each(|file| fs::remove_file(file).unwrap());
+        let faults = world.faults().await;
+        assert!(faults.len() == 1 && faults[0].contains(fault), "{lost:?}: {faults:?}");
+        let warnings = world.plan(None).await.unwrap().warnings();
+        assert_eq!(warnings.is_empty(), lost.last() != segments.last(), "{warnings:?}");
+        lost.iter().zip(whole).for_each(|(file, bytes)| fs::write(file, bytes).unwrap());
+    }
+}

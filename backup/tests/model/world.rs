@@ -89,7 +89,7 @@ async fn start(
     // Commits of some thousand rows are large ones.
     let limits = Limits { gc_ttl: Duration::ZERO, gc_bytes: 1, buffer_bytes: 256 << 10, ..Limits::default() };
     let db = TxnDb::new(node.leader().unwrap(), limits).unwrap();
-    let service = Service::open(db.clone()).await.unwrap();
+    let service = Service::open(db.clone(), dropped_spans()).await.unwrap();
     service.start();
     (node, db, service)
 }

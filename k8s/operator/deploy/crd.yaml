@@ -41,6 +41,8 @@ spec:
               x-kubernetes-validations:
                 - rule: has(self.encryption) || !has(oldSelf.encryption)
                   message: encryption cannot be turned off
+                - rule: "!has(self.encryption) || !has(self.backup) || has(self.backup.passphraseSecret)"
+                  message: the backups of an encrypted cluster need a passphraseSecret
                 - rule: has(oldSelf.restoreFrom) || !has(self.restoreFrom)
                   message: only a new cluster can be restored
                 - rule: has(self.helmRelease) == has(oldSelf.helmRelease) && (!has(self.helmRelease) || self.helmRelease == oldSelf.helmRelease)

@@ -193,6 +193,7 @@ def operator_secrets(cluster: PhantomCluster) -> None:
     cluster.install({"encryption": {"keySecret": "keys"}})
     cluster.create_table()
     cluster.refuses("cannot be turned off", {"encryption": None})
+    cluster.refuses("need a passphraseSecret", {"backup": {"location": "/backups"}})
     earlier = master_keys()
     for keys, reason in ((f"short\n{old}", "32 bytes"), (new, "lacks a master key")):
         cluster.set_secret("keys", {"keys": keys})

@@ -69,7 +69,11 @@ pub async fn run(options: Restore) -> Result<(), StartError> {
     check_empty(&dir).map_err(failed)?;
     let masters = options.keys.read().map_err(StartError)?;
     Work::run(move |work| {
-        let mut restore = backup::Restore::new(work, backup::Repository::open(work, &place)?, restore_target)?;
+        let repository = backup::Repository::open(work, &place)?;
+        if repository.is_encrypted() && masters.is_none() {
+            print("Warning: the backups are encrypted, but without --encryption-key-file the new directory is not\n");
+        }
+        let mut restore = backup::Restore::new(work, repository, restore_target)?;
         let _lock = begin(&dir)?;
         let entries = loop {
             clear(&dir)?;
@@ -117,7 +121,7 @@ pub(super) fn describe(plan: &Plan) -> String {
         plan.backups.iter().map(|backup| format!("{} ({})", backup.id, size(backup.bytes()))).collect();
     let cluster = plan.cluster().map(|id| format!(" of cluster {id}")).unwrap_or_default();
     let archive = if plan.has_archive() { ", and the archive" } else { "" };
-    format!("the state of {} from {}{cluster}{archive}", time(plan.ts), backups.join(", "))
+    format!("the state of {} from {}{cluster}{archive}", time(plan.time), backups.join(", "))
 }
 
 fn check_empty(dir: &Path) -> backup::Result<()> {

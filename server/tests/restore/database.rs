@@ -96,6 +96,24 @@ async fn in_another_cluster_roles_have_the_oids_of_its_objects() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_restore_waits_for_an_uncommitted_role_with_the_oid_of_one_of_its_objects() {
+    let ((there, old), (here, db), backup_dir) = (Site::start().await, Site::start().await, BackupDir::new());
+    let oid = old.rows("create table t as select 7 as a; select 't'::regclass::oid").await;
+    old.run(&format!("backup cluster to {backup_dir}")).await;
+    there.stop().await;
+    let (creator, watcher) = (here.session("postgres").await, here.session("postgres").await);
+    assert_eq!(creator.rows("begin; create role ann; select 'ann'::regrole::oid").await, oid);
+    let restore = format!("restore database postgres as copy from {backup_dir}");
+    tokio::join!(db.run(&restore), async {
+        watcher.until("select exists (select from pg_stat_activity where wait_event_type = 'Lock')").await;
+        creator.run("commit").await;
+    });
+    let both = "select a, rolname, oid = 't'::regclass from t, pg_roles where rolname = 'ann'";
+    assert_eq!(here.session("copy").await.rows(both).await, "7|ann|f");
+    here.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn tablespaces_are_matched_by_name() {
     let ((there, old), (here, db), backup_dir) = (Site::start().await, Site::start().await, BackupDir::new());
     old.run("create tablespace eu with (regions = 'eu')").await;

@@ -9,16 +9,12 @@ async fn a_schedule_is_a_job_that_superusers_control() {
         ("every = '10 ms'", "22023 \"every\""),
         ("every = '-1 hour'", "22023 \"every\""),
         ("every = '2 hours', full_every = '1 hour'", "22023 \"full_every\""),
-        ("keep = '0'", "22023 \"keep\""),
+        ("keep = '0 days'", "22023 \"keep\" must be greater"),
+        ("keep = 7", "22023 \"keep\" needs a unit"),
         ("keep = 'long'", "22007"),
     ] {
         db.rejects(&format!("create backup schedule s to {backup_dir} with ({options})"), error).await;
     }
-    let other = BackupDir::new();
-    let warnings =
-        db.run(&format!("create backup schedule s to {other} with (every = '1 hour', keep = 7)")).await;
-    assert_eq!(warnings, ["\"keep\" has no unit, and means 7 seconds"]);
-    db.run("drop backup schedule s").await;
     db.run(&format!("create backup schedule nightly to {backup_dir}")).await;
     db.rejects(&format!("create backup schedule nightly to {}", BackupDir::new()), "42710").await;
     let terms = "select name, every, full_every, keep, archive, encrypted, paused from pg_backup_schedules";

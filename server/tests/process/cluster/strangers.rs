@@ -1,7 +1,8 @@
 //! A node that does not belong is rejected with one line, and the others continue.
 
 use super::nodes::{INSECURE, Nodes, rpc};
-use crate::process::harness::{Server, comes, connect, run, value};
+use crate::process::backups::schedule;
+use crate::process::harness::{Server, binary, code, comes, connect, run, value};
 use std::io::Write;
 use std::path::Path;
 use std::process::Command;
@@ -63,6 +64,33 @@ async fn a_secure_cluster_takes_who_knows_its_token() {
             .unwrap();
         assert_eq!(String::from_utf8_lossy(&psql.stdout), "t\n", "{}", String::from_utf8_lossy(&psql.stderr));
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_member_with_a_key_keeps_out_keyless_nodes_and_plain_backups() {
+    let (mut nodes, workspace) = (Nodes::new(INSECURE), tempfile::tempdir().unwrap());
+    let [keys, early, late] =
+        ["keys", "early", "late"].map(|name| workspace.path().join(name).display().to_string());
+    std::fs::write(&keys, "5a".repeat(32)).unwrap();
+    nodes.start(1);
+    let client = nodes.client(1).await;
+    schedule(&client, &early).await;
+    nodes.start_with(2, &["--encryption-key-file", &keys]);
+    let refusal = rejection(&nodes.dir(3), &nodes.words());
+    assert!(refusal.contains("the cluster is encrypted"), "{refusal}");
+    nodes.start_with(3, &["--encryption-key-file", &keys]);
+
+    let error = "INSERT INTO t DEFAULT VALUES; SELECT error FROM pg_backup_schedules";
+    value(&client, "CREATE TABLE t ()").await;
+    comes("the refusal", async || value(&client, error).await.contains("passphrase_file").then_some(()))
+        .await;
+    for statement in ["BACKUP CLUSTER", "CREATE BACKUP SCHEDULE plain"] {
+        let refused = client.batch_execute(&format!("{statement} TO '{late}'")).await.unwrap_err();
+        assert_eq!(code(&refused), "22023");
+        assert!(!Path::new(&late).exists());
+    }
+    let doctor = Command::new(binary()).args(["doctor", &nodes.url("postgres", &[1])]).output().unwrap();
+    assert!(String::from_utf8_lossy(&doctor.stdout).contains("node 1 has no master key"), "{doctor:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -40,6 +40,10 @@ pub(super) async fn add(cx: &mut ExecContext<'_>, descriptor: Descriptor) -> Res
     let name = Key::from(name_key(&descriptor)?);
     let key = Key::from(descriptor_key(descriptor.database(), descriptor.oid()));
     lock(cx, &name, LockMode::Update).await?;
+    if descriptor.database() == Oid::NONE {
+        // See `is_shared_oid`.
+        lock(cx, &key, LockMode::Update).await?;
+    }
     reject_type_name(cx, &descriptor)?;
     if let Descriptor::Sequence(new) = &descriptor {
         // By this lock, `nextval` tells a sequence of its own transaction from one that another has dropped.
@@ -55,6 +59,13 @@ pub(super) async fn add(cx: &mut ExecContext<'_>, descriptor: Descriptor) -> Res
     Box::pin(regions::put(cx, descriptor)).await?;
     super::extension::member::note_created(oid, cx);
     Box::pin(enum_literal::pin(cx, oid, None)).await
+}
+
+/// Whether a role, database or tablespace has an OID, whatever the transaction's snapshot is. Waits for a transaction that creates one.
+pub(super) async fn is_shared_oid(cx: &mut ExecContext<'_>, oid: Oid) -> Result<bool> {
+    let key = Key::from(descriptor_key(Oid::NONE, oid));
+    lock(cx, &key, LockMode::KeyShare).await?;
+    Ok(cx.txn.write(cx.node, "DDL")?.get_latest(&key).await.map_err(txn_error)?.is_some())
 }
 
 /// Writes a changed object, and what has to change with it: the texts that name a type.

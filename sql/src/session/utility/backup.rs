@@ -71,7 +71,6 @@ impl Session {
             BackupStatement::Take { database, to, incremental } => {
                 let taking = take(node, &*backups, database.as_deref(), to, *incremental, info.pid);
                 let row = session.or_interrupt(pin!(taking)).await??;
-                self.notices.extend(plaintext_warning(to));
                 return Ok(Outcome::Next(PortalState::of_rows([row].into_iter().collect(), tag.into())));
             }
             BackupStatement::Show(place) => {
@@ -86,7 +85,6 @@ impl Session {
             }
             BackupStatement::CreateSchedule(create) => {
                 session.or_interrupt(pin!(add_schedule(node, &*backups, create, info))).await??;
-                self.notices.extend(unit_warnings(create).chain(plaintext_warning(&create.to)));
             }
             BackupStatement::DropSchedule { name, if_exists } => {
                 if !session.or_interrupt(pin!(drop_schedule(&*backups, name))).await?? {
@@ -150,6 +148,7 @@ async fn add_schedule(
     create: &CreateSchedule,
     info: &SessionInfo,
 ) -> Result<()> {
+    require_units(create)?;
     let length = |given: &Option<String>, usual: Duration| match given {
         Some(text) => run::input(Oid::INTERVAL, text, info).map(|value| duration_of(&value)),
         None => Ok(usual),
@@ -169,27 +168,19 @@ async fn add_schedule(
     backups.add_schedule(schedule, create.to.take_over).await
 }
 
-/// The keys of encryption at rest do not protect backups.
-fn plaintext_warning(to: &Location) -> Option<Notice> {
-    (to.passphrase_file.is_none() && storage::vfs::encrypts_temporary_files()).then(|| {
-        let error =
-            SqlError::new(SqlState::WARNING, "the data directory is encrypted, but the backup is not");
-        Notice { severity: "WARNING", error: error.with_hint("Give the option passphrase_file.") }
-    })
-}
-
-/// An `interval` without a unit is in seconds, which `keep = 7` hardly means.
-fn unit_warnings(create: &CreateSchedule) -> impl Iterator<Item = Notice> {
+/// An `interval` without a unit is in seconds, so `keep = 7` would prune all backups but the newest.
+fn require_units(create: &CreateSchedule) -> Result<()> {
     let options = [("every", &create.every), ("full_every", &create.full_every), ("keep", &create.keep)];
-    options.into_iter().filter_map(|(option, value)| {
-        let number: f64 = value.as_deref()?.trim().parse().ok()?;
-        let error =
-            SqlError::new(SqlState::WARNING, format!("\"{option}\" has no unit, and means {number} seconds"))
-                .with_hint(format!(
-                    "For days, drop the schedule and create it with {option} = '{number} days'."
-                ));
-        Some(Notice { severity: "WARNING", error })
-    })
+    for (option, value) in options {
+        if let Some(number) = value.as_deref().and_then(|text| text.trim().parse::<f64>().ok()) {
+            return Err(SqlError::new(
+                SqlState::INVALID_PARAMETER_VALUE,
+                format!("\"{option}\" needs a unit"),
+            )
+            .with_hint(format!("For days, write {option} = '{number} days'.")));
+        }
+    }
+    Ok(())
 }
 
 /// `false`: there is none of that name.

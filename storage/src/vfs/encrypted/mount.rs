@@ -36,11 +36,27 @@ pub fn encrypts_temporary_files() -> bool {
     !MOUNTS.read().is_empty()
 }
 
-/// Creates a temporary file that is only appended to, and removes its name. Its key, if it needs one, is only in memory.
+/// Creates a temporary file that is only appended to, and removes its name. It is always encrypted, under a key that is only in
+/// memory, because a process without a data directory may write the rows of an encrypted backup to it.
 pub fn unnamed_file(path: &Path) -> Result<Box<dyn VfsFile>> {
-    let file = match encrypts_temporary_files() {
-        true => cipher_file::create(path, Mode::Append, &DataKey::generate(0))?,
-        false => real::create(path)?,
-    };
+    let file = cipher_file::create(path, Mode::Append, &DataKey::generate(0))?;
     real::remove(path).map(|()| file)
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_unnamed_file_holds_no_plaintext_in_a_process_without_keys() {
+        let (dir, row) = (tempfile::tempdir().unwrap(), b"a row of an encrypted backup");
+        let file = unnamed_file(&dir.path().join("run")).unwrap();
+        file.write_at(0, row).unwrap();
+        let mut open = std::fs::read_dir("/proc/self/fd").unwrap().map(|entry| entry.unwrap().path());
+        let link = open.find(|link| link.read_link().is_ok_and(|to| to.starts_with(dir.path()))).unwrap();
+        assert!(!std::fs::read(link).unwrap().windows(row.len()).any(|bytes| bytes == row));
+        let mut read = vec![0; row.len()];
+        file.read_at(0, &mut read).unwrap();
+        assert_eq!(read, row);
+    }
 }

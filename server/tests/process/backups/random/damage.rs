@@ -1,9 +1,8 @@
 //! Copies of a location with a damaged, missing or foreign file.
 
-use super::{Checkpoint, restore_cluster, with_repository};
+use super::{Checkpoint, restore_cluster};
 use crate::process::backups::{Workspace, schedule};
 use crate::process::harness::run;
-use backup::Contents;
 use rand::prelude::*;
 use std::fs;
 use std::path::Path;
@@ -45,11 +44,7 @@ pub(super) async fn check(whole: &Workspace, history: &[Checkpoint], random: &mu
         let wanted = history.choose(random).unwrap();
         match restore_cluster(&workspace, Some(wanted.time)).await {
             Ok(restored) => assert_eq!(restored.state, wanted.state, "{case}"),
-            // A file that is missing at either end leaves no trace but a shorter span in `backup list`.
-            Err(error) => assert!(
-                verified.is_err() || (damage == Missing && !is_listed(location, wanted).await),
-                "{case}: {error}"
-            ),
+            Err(error) => assert!(verified.is_err(), "{case}: {error}"),
         }
     }
 }
@@ -76,13 +71,6 @@ fn apply(damage: Damage, location: &str, foreign: &str, random: &mut StdRng) -> 
         Damage::Stray => fs::write(path.with_extension("orig"), bytes).unwrap(),
     }
     if damage == Damage::ForeignFile { other } else { own }
-}
-
-async fn is_listed(location: String, wanted: &Checkpoint) -> bool {
-    let spans = with_repository(location, |work, it| Contents::read(work, &it)).await.restorable();
-    spans
-        .iter()
-        .any(|(from, to)| (from.millis()..=to.millis()).contains(&(wanted.time.as_millisecond() as u64)))
 }
 
 fn shell(directory: &str, words: &[&str]) -> String {

@@ -20,12 +20,9 @@ use txn::KvBlock;
 pub(super) async fn restore(source: &RestoreSource, name: &str, cx: &mut ExecContext<'_>) -> Result<()> {
     let then = &source.catalog;
     let objects = lasting(then);
-    // The newest of them, whatever the transaction's snapshot is.
-    let newest =
-        cx.node.catalog.snapshot(cx.info.database).unwrap_or_else(|| cx.txn.catalog().shared().clone());
     let mut oids = Renumbering::default();
     for object in &objects {
-        if newest.get(object.oid()).is_some_and(|taken| taken.database() == Oid::NONE) {
+        if change::is_shared_oid(cx, object.oid()).await? {
             oids.add(object.oid(), cx.node.next_oid().await?);
         }
     }
