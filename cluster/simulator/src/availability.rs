@@ -69,14 +69,9 @@ impl World {
         }
         let is_degraded = state.configurations.iter().flatten().any(|node| !state.was_healthy(node, begin));
         state.degraded_checks += u64::from(is_degraded);
-        match self
-            .ledger
-            .newest
-            .iter()
-            .find(|(_, id)| self.ledger.commands[**id as usize].proposed_at < begin)
-        {
+        match self.silent_range(begin) {
             None => Ok(()),
-            Some((range, _)) => Err(format!(
+            Some(range) => Err(format!(
                 "L1: range {} commits nothing beside a healthy majority\n{}",
                 range.0,
                 self.picture()

@@ -135,6 +135,14 @@ impl World {
         Some(format!("range {} commits nothing", silent.0))
     }
 
+    /// A range that has acknowledged commands, but none that was proposed after `since`.
+    pub fn silent_range(&self, since: u64) -> Option<RangeId> {
+        let mut newest = self.ledger.newest.iter();
+        newest
+            .find(|(_, id)| self.ledger.commands[**id as usize].proposed_at < since)
+            .map(|(range, _)| *range)
+    }
+
     /// Why the members and their votes are not as they should be in the end, if so.
     pub fn lacks_placement(&self) -> Option<String> {
         let Some(leader) = self.leader() else { return Some("nobody serves".to_owned()) };

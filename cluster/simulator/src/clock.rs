@@ -5,6 +5,9 @@ use std::time::Duration;
 
 use cluster::Env;
 
+/// The true time since 1970 when a run begins.
+pub const START_MILLIS: u64 = 1_700_000_000_000;
+
 /// Clocks that move only when the run moves them.
 pub struct Clock {
     mono_micros: AtomicU64,
@@ -13,7 +16,7 @@ pub struct Clock {
 
 impl Default for Clock {
     fn default() -> Clock {
-        Clock { mono_micros: AtomicU64::new(0), wall_millis: AtomicU64::new(1_700_000_000_000) }
+        Clock { mono_micros: AtomicU64::new(0), wall_millis: AtomicU64::new(START_MILLIS) }
     }
 }
 
@@ -25,7 +28,7 @@ impl Clock {
         self.wall_millis.fetch_add(millis, SeqCst);
     }
 
-    /// Sets the wall clock off by some hours.
+    /// Moves the wall clock ahead or back.
     pub fn jump(&self, millis: i64) {
         let now = self.wall_millis.load(SeqCst);
         self.wall_millis.store(now.saturating_add_signed(millis), SeqCst);

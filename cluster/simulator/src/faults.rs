@@ -12,7 +12,8 @@ use crate::world::{Due, MS, SECOND, Verdict, World};
 
 /// Thousandths by which a clock may run fast or slow.
 pub const MAX_DRIFT: u64 = 50;
-const HOUR_MILLIS: u64 = 3_600_000;
+/// A wall clock jumps by up to one of these times: 10 s, 10 minutes, a day or 60 days.
+const JUMP_MILLIS: [u64; 4] = [10_000, 600_000, 86_400_000, 60 * 86_400_000];
 
 #[derive(Clone, Copy, Debug)]
 pub enum FaultKind {
@@ -20,6 +21,7 @@ pub enum FaultKind {
     Partition,
     OneWay,
     Ring,
+    Link,
     Muffle,
     Skew,
     Pause,
@@ -41,11 +43,12 @@ pub enum FaultKind {
 }
 
 /// With their weights.
-const KINDS: [(FaultKind, usize); 24] = [
+const KINDS: [(FaultKind, usize); 25] = [
     (FaultKind::NetworkFaults, 10),
     (FaultKind::Partition, 6),
     (FaultKind::OneWay, 5),
     (FaultKind::Ring, 4),
+    (FaultKind::Link, 5),
     (FaultKind::Muffle, 4),
     (FaultKind::Skew, 4),
     (FaultKind::Pause, 5),
@@ -93,7 +96,7 @@ impl World {
         self.run_for(micros)
     }
 
-    /// Ends every fault. Clocks go on drifting, and nodes that are gone permanently stay so.
+    /// Ends every fault. Wall clocks are corrected but go on drifting, and nodes that are gone permanently stay so.
     pub fn heal(&mut self) {
         self.log_event(format_args!("all heals"));
         self.net.cut.clear();
@@ -102,7 +105,8 @@ impl World {
         self.net.slow.clear();
         self.net.network_faults = NetworkFaults::default();
         for node in self.nodes() {
-            let host = self.host(node);
+            let (true_millis, host) = (self.wall_millis(), self.host(node));
+            host.correct_clock(true_millis);
             (host.stalled_until, host.down_until) = (0, 0);
             host.set_faults(|faults| *faults = Faults::default());
             host.process.iter_mut().for_each(|process| process.paused_until = 0);
@@ -146,6 +150,7 @@ impl World {
             FaultKind::Partition => self.partition(node, lasts),
             FaultKind::OneWay => self.partition_one_way(node, lasts),
             FaultKind::Ring => self.ring(lasts),
+            FaultKind::Link => self.cut_link(node, lasts),
             FaultKind::Muffle => {
                 let is_mute = self.chance(50);
                 self.muffle(2 * lasts, |from, to| node == if is_mute { from } else { to });
@@ -153,7 +158,7 @@ impl World {
             FaultKind::Skew => self.skew(lasts),
             FaultKind::Pause => self.pause(node, lasts),
             FaultKind::Drift => self.drift(node),
-            FaultKind::Jump => self.jump(node),
+            FaultKind::Jump => self.jump_clock(node),
             FaultKind::Stall => self.stall_disk(node, lasts),
             FaultKind::Full => self.fill_disk(node, lasts),
             FaultKind::CutSoon => self.cut_power_soon(node),
@@ -241,6 +246,14 @@ impl World {
         });
     }
 
+    /// Cuts one link of a node, in both directions.
+    fn cut_link(&mut self, node: NodeId, lasts: u64) {
+        let others = Vec::from_iter(self.nodes().into_iter().filter(|other| *other != node));
+        let Some(other) = self.pick(&others) else { return };
+        self.count(Counter::LinkCut);
+        self.cut(lasts, |from, to| [(from, to), (to, from)].contains(&(node, other)));
+    }
+
     pub fn pause(&mut self, node: NodeId, lasts: u64) {
         let until = self.now + lasts;
         let Some(process) = &mut self.host(node).process else { return };
@@ -256,8 +269,11 @@ impl World {
         self.count(Counter::Drift);
     }
 
-    fn jump(&mut self, node: NodeId) {
-        let millis = self.random(0..2 * HOUR_MILLIS).cast_signed() - HOUR_MILLIS.cast_signed();
+    /// The clock stays wrong until `heal`.
+    pub fn jump_clock(&mut self, node: NodeId) {
+        let max = self.pick(&JUMP_MILLIS).expect("there are some");
+        let millis = self.random(0..2 * max).cast_signed() - max.cast_signed();
+        self.log_event(format_args!("the clock of node {} jumps by {millis} ms", node.0));
         self.host(node).jump(millis);
         self.count(Counter::WallClockJump);
     }

@@ -10,7 +10,7 @@ use cluster::limits::ELECTION_TIMEOUT;
 use cluster::liveness::Timeouts;
 use cluster::node::Ticket;
 use cluster::snapshot::{AppliedIndexes, Inbox};
-use cluster::{Error, Lease, Leaseholder, Node, NodeId, NodeOptions, RangeHandler, ReserveOptions};
+use cluster::{Env as _, Error, Lease, Leaseholder, Node, NodeId, NodeOptions, RangeHandler, ReserveOptions};
 use parking_lot::Mutex;
 use storage::engine::mem::MemEngine;
 use storage::engine::{AnyEngine, Engine as _, RangeId, WriteBatch};
@@ -124,6 +124,14 @@ impl Host {
     pub fn jump(&mut self, millis: i64) {
         self.wall_offset_millis += millis;
         self.process.iter().for_each(|process| process.clock.jump(millis));
+    }
+
+    /// Undoes all jumps, and what the wall clock has drifted.
+    pub fn correct_clock(&mut self, true_millis: u64) {
+        self.wall_offset_millis = 0;
+        if let Some(Process { clock, .. }) = &self.process {
+            clock.jump(true_millis.wrapping_sub(clock.wall_millis()).cast_signed());
+        }
     }
 
     pub fn set_faults(&mut self, change: impl FnOnce(&mut Faults)) {

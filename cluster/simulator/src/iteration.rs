@@ -157,7 +157,7 @@ impl World {
     }
 
     pub fn checkpoint(&mut self, pid: Pid) {
-        if !self.host(pid.node).can_checkpoint() {
+        if !self.host(pid.node).can_checkpoint() || self.now < self.host(pid.node).stalled_until {
             return;
         }
         let durable = self.host(pid.node).checkpoint();

@@ -3,7 +3,7 @@
 //!
 //! `world` is true time and what is due. A `host` has a `clock` and runs a process, whose loop takes its `iteration`s and waits
 //! for its disk; the `net` carries what it says, snapshots go by `transfer`. The `operator` changes the members, `faults` break
-//! things, the `report` counts.
+//! things, `ailments` do so while a healthy majority remains, and the `report` counts.
 //!
 //! The layer above is either a model, in which the `load` proposes and reads and followers keep `epochs`, or a real program: then
 //! each process runs its `tasks`, which call other nodes over `channels`. Its `processors` put a price on that work.
@@ -19,11 +19,14 @@
 //! | I5 | The ranges tile the keys, and take no command that was routed before a split. |
 //! | I6 | Nothing of one lease is applied after the next began to serve, whose floor is above all timestamps before. |
 //! | I7 | Timestamps strictly increase. |
+//! | I8 | During `ailments`, timestamps stay within a few seconds of the majority's clocks. |
 //! | I9 | A replica applies a change of a range's spans behind all commands that were routed before it. |
 //! | I10 | After a restart, the open groups are the ranges in the engine. Each has a descriptor, and no two share a key. |
 //! | I14 | A follower that has reached applied indexes holds all that they name. |
 //! | L1 | While a majority of the voters runs and is connected, every range commits within 10 s. |
+//! | L2 | During `ailments`, every range commits within 5 s. |
 
+pub mod ailments;
 pub mod availability;
 pub mod channels;
 pub mod checks;

@@ -14,7 +14,7 @@ macro_rules! counters {
 
 counters! {
     Dropped, Delayed, Reordered, Repeated, QueueFull,
-    WholePartition, OneWayPartition, RingPartition, Muffled, Skewed,
+    WholePartition, OneWayPartition, RingPartition, LinkCut, Muffled, Skewed,
     Pause, Drift, WallClockJump, DiskStall, LoopStall, DiskFull, AppendRejected,
     Kill, CleanStop, PowerCut, PowerCutOfAll, CutAtDiskOperation, CutBeforeSync, CrashInLeaseAck, CrashInInstall,
     HandOver, Split, SpanMove, Join, Drain, Decommission, Recommission, Removal, DeadVoterReplaced,

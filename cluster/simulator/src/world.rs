@@ -14,6 +14,7 @@ use storage::log::LogOptions;
 
 use crate::availability::Availability;
 use crate::channels::{Channels, Direction};
+use crate::clock::START_MILLIS;
 use crate::faults::Fault;
 use crate::host::{Host, LOG, Process, Waiter};
 use crate::ledger::Ledger;
@@ -139,6 +140,11 @@ impl World {
         world.after(MS, Due::Load);
         world.after(MS, Due::Timers);
         world
+    }
+
+    /// The true time since 1970.
+    pub fn wall_millis(&self) -> u64 {
+        START_MILLIS + self.now / MS
     }
 
     pub fn after(&mut self, micros: u64, due: Due) {

@@ -1,5 +1,5 @@
-//! Runs of the `simulator` with three to seven nodes. `runs`, `repairs`, `recovery`, `timeouts` and `span_moves` are the scenarios; the
-//! invariants that the messages name are listed in that crate.
+//! Runs of the `simulator` with three to seven nodes. `runs`, `repairs`, `ailments`, `recovery`, `timeouts` and `span_moves` are the
+//! scenarios; the invariants that the messages name are listed in that crate.
 //!
 //! After each storm every range commits again, often with one node still away; in the end all members hold the same and the
 //! votes are where they belong. No node stops but by a fault that was injected.
@@ -7,6 +7,7 @@
 //! `PHANTOM_SEEDS=1000 cargo test --release --workspace --test cluster_sim -- --nocapture` prints what the runs have met;
 //! `PHANTOM_SEED=n` runs one (or is the first of many), and with `PHANTOM_TRACE=1` prints every fault and message.
 
+mod ailments;
 mod recovery;
 mod repairs;
 mod runs;
@@ -16,10 +17,12 @@ mod timeouts;
 use std::ops::Range;
 
 use cluster::driver::InjectedBug;
+use simulator::ailments::Ailment;
 use simulator::faults::MAX_DRIFT;
 use simulator::report::{Counter, Report, Times};
 use simulator::world::{MS, SECOND, Verdict, World};
 
+use crate::ailments::ailments;
 use crate::recovery::lose_majority;
 use crate::repairs::{repairs, stop_others_when_ready};
 use crate::runs::{
@@ -152,6 +155,11 @@ fn repairs_that_stop_commits_are_caught() {
     for bug in [InjectedBug::UnionOfVoters, InjectedBug::TruncationNeedsCheckpoint] {
         caught_in(repairs, bug, &["L1"]);
     }
+}
+
+#[test]
+fn a_healthy_majority_commits_beside_any_ailment() {
+    passes(seeds(2), |world| ailments(world, &Ailment::ALL));
 }
 
 #[test]

@@ -4,6 +4,7 @@
 //! outside. It runs single statements there (`commits`, `races`, `recalls`, `marks`, `locks`, `leases`, `direct`, `moves`, `large`,
 //! `failovers`, `sweeps`, `cost`),
 //! or the random `workload` under faults (`storms`), whose `history` and `change_log` are checked.
+//! During `ailments`, which leave a healthy majority, its `probes` must go on.
 //! With five nodes the ranges are `placed`, follow their `policies` and meet `disasters`
 //! and crashes during `replica_moves`. With more nodes they `scale`, and two `applications` show their `capacity`.
 //! Each of the `injected_bugs` must fail one of these.
@@ -13,6 +14,7 @@
 //!
 //! `make long T=sim` runs many seeds. `PHANTOM_SEED=n` runs one, and with `PHANTOM_TRACE=1` prints every fault and message.
 
+mod ailments;
 mod applications;
 mod capacity;
 mod change_log;
@@ -33,6 +35,7 @@ mod moves;
 mod outages;
 mod placed;
 mod policies;
+mod probes;
 mod races;
 mod recalls;
 mod replica_moves;

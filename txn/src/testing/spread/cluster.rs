@@ -10,6 +10,7 @@ use cluster::proto::txn::Request;
 use cluster::proto::txn::request::Kind;
 use cluster::{NodeId, SplitAt};
 use futures::FutureExt;
+use futures::future::join;
 use prost::Message as _;
 use simulator::channels::Message;
 use simulator::host::Process;
@@ -250,6 +251,19 @@ impl Cluster {
         process.tasks.runtime.spawn(future.map(move |output| drop(sender.send(output))).boxed());
         self.run_for(0);
         result
+    }
+
+    /// Adds a task to the processes that run now, and to all later ones.
+    pub(super) fn run_on_all<F>(&mut self, task: impl Fn(NodeId) -> F + 'static)
+    where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        for node in self.world.nodes() {
+            self.spawn(node, task(node));
+        }
+        let program = self.world.program.take().expect("nodes run a program");
+        self.world.program =
+            Some(Box::new(move |node| join(task(node.id()), program(node)).map(drop).boxed()));
     }
 
     pub(super) fn range_of(&self, key: &Key) -> RangeId {

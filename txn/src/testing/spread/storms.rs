@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use futures::FutureExt;
-use futures::future::join;
+use cluster::placement::{Policy, Replicas};
 use simulator::faults::FaultKind;
 use simulator::host::Ending;
 use simulator::report::Counter;
@@ -11,14 +10,14 @@ use simulator::world::{MS, SECOND};
 
 use super::cluster::{Cluster, TIMEOUT, holds};
 use super::workload::{Mix, Workload};
-use super::{LEASE_DELAY, change_log, history, passes, placed, role, seeds};
+use super::{LEASE_DELAY, change_log, history, passes, placed, seeds};
 use crate::Isolation;
 use crate::testing::report::Report;
 
 const STORM: u64 = 12 * SECOND;
 const CALM: u64 = 5 * SECOND;
 
-const FAULTS: [FaultKind; 15] = [
+const FAULTS: [FaultKind; 17] = [
     FaultKind::End(Ending::Kill),
     FaultKind::End(Ending::Kill),
     FaultKind::End(Ending::PowerCut),
@@ -28,9 +27,11 @@ const FAULTS: [FaultKind; 15] = [
     FaultKind::Partition,
     FaultKind::OneWay,
     FaultKind::Ring,
+    FaultKind::Link,
     FaultKind::Muffle,
     FaultKind::NetworkFaults,
     FaultKind::Drift,
+    FaultKind::Jump,
     FaultKind::Stall,
     FaultKind::Full,
     FaultKind::HandOver,
@@ -72,31 +73,21 @@ pub(super) fn start(
     isolation: Isolation,
     has_faults: bool,
 ) -> Arc<Workload> {
-    let nodes = match cluster.world.operator.nodes {
-        placed::NODES => {
-            cluster.place();
-            cluster.world.nodes()
-        }
-        _ if cluster.stays_global => {
-            cluster.split_table();
-            cluster.world.nodes()
-        }
-        _ => cluster.spread().to_vec(),
-    };
+    let is_placed = cluster.world.operator.nodes == placed::NODES;
+    match is_placed {
+        true => cluster.place(),
+        false if cluster.stays_global => cluster.split_table(),
+        false => _ = cluster.spread(),
+    }
     let seed = cluster.world.random(0..u64::MAX);
     cluster.run_for(LEASE_DELAY);
     let mut workload = Workload::new(cluster.services.clone(), seed, mix, isolation, has_faults);
     (workload.logs_changes, workload.takes_rare_paths) = (cluster.logs_changes, cluster.takes_rare_paths);
-    workload.reshapes = nodes.len() == placed::NODES;
+    workload.reshapes = is_placed;
     workload.kills_meta_leaders = cluster.kills_meta_leaders;
     let workload = Arc::new(workload);
-    for node in nodes {
-        cluster.spawn(node, workload.clone().run(node));
-    }
-    let (shared, services) = (workload.clone(), cluster.services.clone());
-    cluster.world.program = Some(Box::new(move |node| {
-        join(shared.clone().run(node.id()), role::run(node, services.clone())).map(drop).boxed()
-    }));
+    let shared = workload.clone();
+    cluster.run_on_all(move |node| shared.clone().run(node));
     workload
 }
 
@@ -106,7 +97,7 @@ pub(super) fn finish(cluster: &mut Cluster, workload: &Workload) -> Report {
     let hangs = || workload.state.lock().running.first().map(|txn| format!("transaction {txn} hangs"));
     holds(cluster.world.wait(TIMEOUT, |_| hangs()));
     if cluster.services.placements.lock().is_some() {
-        cluster.set_policy(Default::default());
+        cluster.set_policy(Policy { replicas: Replicas::Count(3), ..Policy::default() });
         cluster.await_replicas(3);
     }
     cluster.await_cleanup();
