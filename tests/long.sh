@@ -14,7 +14,7 @@ with_version() { with_server --start-args="--set=phantom.postgres_version=${POST
 [ $# -gt 0 ] || case $name in
     backups) set -- --store directory,s3 --missing-limit 5 ;;
     histories) set -- --transactions 100000 --kills 5 --negative-control ;;
-    mixed-workload) set -- --rounds 30 --minutes 60 --pace-ms 1000 --restores 30 ;;
+    mixed-workload) set -- --rounds 30 --minutes 60 --pace-ms 1000 --restores 30 --progress-seconds 5 ;;
     nesting-fuzz) set -- --minutes 60 --max-delay 2 ;;
     partitions) set -- --workloads lists --transactions 67000 --kills 3 --partitions whole,one-way,ring,whole,one-way,whole,one-way ;;
     plan-diff) set -- --cases 5000 --searches 50 ;;

@@ -18,3 +18,13 @@ pub fn compile(dir: &Path, name: &str, source: &str) -> Result<PathBuf, String> 
     }
     Ok(library)
 }
+
+/// Adds the environment of a shim to that of a process, which may preload another shim already.
+pub fn add(environment: &mut Vec<(String, String)>, of_shim: Vec<(String, String)>) {
+    for (name, value) in of_shim {
+        match environment.iter_mut().find(|(known, _)| *known == name && name == "LD_PRELOAD") {
+            Some((_, libraries)) => *libraries = format!("{libraries}:{value}"),
+            None => environment.push((name, value)),
+        }
+    }
+}

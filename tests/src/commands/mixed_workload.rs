@@ -6,7 +6,7 @@ use bench::report::say;
 use clap::Args;
 use system_tests::mixed;
 
-/// Checks the invariants of many kinds of client while nodes crash, disks fill up and ranges move.
+/// Checks the invariants of many kinds of client while nodes crash, disks fail, clocks jump and ranges move.
 #[derive(Args)]
 pub(crate) struct Options {
     #[command(flatten)]

@@ -23,13 +23,15 @@ pub(super) struct Profile {
     pub(super) paces: u32,
     /// The client cannot work while the table `scratch` is unavailable.
     pub(super) needs_scratch: bool,
+    /// The client is the probe of this node, and connects to no other.
+    pub(super) probes: Option<usize>,
     expected_errors: &'static [&'static str],
 }
 
 impl<'a> Client<'a> {
     pub(super) fn new(name: &'static str, step: impl FnMut(&mut Session) -> Attempt + Send + 'a) -> Self {
         Client {
-            profile: Profile { name, paces: 1, needs_scratch: false, expected_errors: &[] },
+            profile: Profile { name, paces: 1, needs_scratch: false, probes: None, expected_errors: &[] },
             step: Box::new(step),
         }
     }
@@ -48,6 +50,11 @@ impl<'a> Client<'a> {
 
     pub(super) fn needing_scratch(mut self) -> Self {
         self.profile.needs_scratch = true;
+        self
+    }
+
+    pub(super) fn probing(mut self, at: usize) -> Self {
+        self.profile.probes = Some(at);
         self
     }
 }
@@ -84,6 +91,7 @@ impl Clients {
 
     /// Runs the client at this index until `stop`.
     pub(super) fn work(&self, at: usize, mut client: Client<'_>, mut session: Session) {
+        session.only_node = client.profile.probes;
         let mean_pause = self.pace * client.profile.paces;
         while self.pause(at, mean_pause.mul_f64(session.rng.random_range(0.0..2.0))) {
             if session.rng.random_bool(RECONNECT_SHARE) {
@@ -169,7 +177,8 @@ impl Clients {
         for (profile, progress) in self.profiles.iter().zip(self.progress().iter()) {
             if is_chosen(progress) {
                 let error = progress.last_error.as_deref().unwrap_or("no response");
-                lines.push(format!("client {}: {error}", profile.name));
+                let node = profile.probes.map(|at| format!(" of node {}", at + 1)).unwrap_or_default();
+                lines.push(format!("client {}{node}: {error}", profile.name));
             }
         }
         (!lines.is_empty()).then(|| lines.join("\n  "))

@@ -1,7 +1,7 @@
 //! The operator owns the cluster while the clients work, and waits for its health signals and for the clients' progress.
 
 use std::process::Command;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use launcher::cluster::Cluster;
 use launcher::http::is_ready;
@@ -9,19 +9,30 @@ use launcher::http::is_ready;
 use super::clients::{Clients, Profile};
 use super::session::{POLL, Session, WAIT_TIMEOUT};
 use crate::backups::command::succeed;
+use crate::clock::Clocks;
 use crate::disk::Disks;
 
 pub(super) struct Operator<'a> {
     pub(super) cluster: Cluster,
     pub(super) disks: Disks,
+    pub(super) clocks: Clocks,
     pub(super) session: Session,
     pub(super) clients: &'a Clients,
+    /// During a fault, the probes of the healthy nodes must succeed within this time.
+    pub(super) progress_bound: Duration,
+    /// The longest time that they have needed during the current fault.
+    pub(super) longest_pause: Duration,
 }
 
 impl Operator<'_> {
     /// Polls until `obstacle` finds none. A client's failure, or a node that exits by itself, ends the wait.
-    pub(super) fn wait(
+    pub(super) fn wait(&mut self, obstacle: impl FnMut(&mut Self) -> Option<String>) -> Result<(), String> {
+        self.wait_within(WAIT_TIMEOUT, obstacle)
+    }
+
+    pub(super) fn wait_within(
         &mut self,
+        limit: Duration,
         mut obstacle: impl FnMut(&mut Self) -> Option<String>,
     ) -> Result<(), String> {
         let began = Instant::now();
@@ -30,8 +41,8 @@ impl Operator<'_> {
             self.clients.check()?;
             match obstacle(self) {
                 None => return Ok(()),
-                Some(why) if began.elapsed() > WAIT_TIMEOUT => {
-                    return Err(format!("after {WAIT_TIMEOUT:?}: {why}"));
+                Some(why) if began.elapsed() > limit => {
+                    return Err(format!("after {limit:?}: {why}"));
                 }
                 Some(_) => std::thread::sleep(POLL),
             }

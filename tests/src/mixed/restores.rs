@@ -13,12 +13,21 @@ use super::session::{Attempt, Failure, Session};
 use super::workloads::{Checksums, Workloads};
 use crate::backups::schedule::{Timestamp, quoted};
 use crate::backups::{Harness, command};
+use crate::clock::true_time;
 
-/// A time of one node is in the past for all nodes after this pause.
+/// A time is in the past after this pause, for all nodes whose clocks are right.
 const CLOCK_MARGIN: Duration = Duration::from_millis(100);
 const DUPLICATE_OBJECT: &str = "42710";
-/// A failover can put a time out of the reach of `AS OF SYSTEM TIME`.
-const SNAPSHOT_TOO_OLD: &str = "72000";
+/// `AS OF SYSTEM TIME` may refuse a time from before a failover, and one that lies in the future of a clock that is behind.
+pub(super) const OUT_OF_REACH: [&str; 2] = ["72000", "22023"];
+
+/// Converts a time since 1970, to the millisecond.
+pub(super) fn timestamp(session: &mut Session, time: Duration) -> Attempt<Timestamp> {
+    let seconds = time.as_secs_f64();
+    session
+        .value(&format!("SELECT date_trunc('milliseconds', to_timestamp({seconds}) AT TIME ZONE 'UTC')"))
+        .map(Timestamp)
+}
 
 pub(super) struct Restores<'a> {
     harness: Harness,
@@ -42,14 +51,14 @@ impl<'a> Restores<'a> {
 
     pub(super) fn client(&self) -> Client<'_> {
         let client = Client::new("snapshot", |session| self.record_snapshot(session));
-        client.every(25).expecting(&[SNAPSHOT_TOO_OLD]).needing_scratch()
+        client.every(25).expecting(&OUT_OF_REACH).needing_scratch()
     }
 
     fn record_snapshot(&self, session: &mut Session) -> Attempt {
         if !session.is_true("SELECT last_backup IS NOT NULL FROM pg_backup_schedules")? {
             return Err(Failure::Pending("the first backup".into()));
         }
-        let time = Timestamp(session.value("SELECT date_trunc('milliseconds', now() AT TIME ZONE 'UTC')")?);
+        let time = timestamp(session, true_time())?;
         std::thread::sleep(CLOCK_MARGIN);
         session.execute(&format!("BEGIN READ ONLY AS OF SYSTEM TIME {}", time.literal()))?;
         let checksums = self.workloads.checksums(session)?;

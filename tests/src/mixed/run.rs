@@ -15,11 +15,14 @@ use rand::{RngExt, SeedableRng};
 use super::clients::{Client, Clients};
 use super::faults::{Fault, Strike};
 use super::operator::Operator;
+use super::progress;
 use super::restores::Restores;
-use super::session::{Failure, Session};
+use super::session::{Failure, Session, WAIT_TIMEOUT};
 use super::workloads::{Checksums, WorkloadKind, Workloads};
 use crate::backups::Harness;
+use crate::clock::Clocks;
 use crate::disk::Disks;
+use crate::shim;
 
 /// With so little memory, the COPY of the workload `bulk` is a large transaction.
 const MEMORY: &str = "--memory=128MiB";
@@ -55,6 +58,9 @@ pub struct Plan {
     /// A fault lasts for a random time up to this. A node that is silent for 8 s loses its replicas.
     #[arg(long, default_value_t = 12)]
     hold_seconds: u64,
+    /// During a fault, each healthy node must complete a write, a read and a DDL statement within this time, again and again.
+    #[arg(long, default_value_t = WAIT_TIMEOUT.as_secs())]
+    progress_seconds: u64,
     /// How many past times are restored, beside the newest state.
     #[arg(long, default_value_t = 1)]
     restores: usize,
@@ -73,15 +79,17 @@ pub fn run(plan: &Plan, seed: u64, dir: &Path) -> Result<(), String> {
 
 fn run_cluster(plan: &Plan, seed: u64, dir: &Path) -> Result<(), String> {
     let mut rng = StdRng::seed_from_u64(seed);
-    let disks = Disks::new(dir)?;
-    let cluster = start_cluster(plan, dir, &disks)?;
+    let (disks, clocks) = (Disks::new(dir)?, Clocks::new(dir)?);
+    let cluster = start_cluster(plan, dir, &disks, &clocks)?;
     let mut session = Session::new(cluster.targets(), rng.random());
     let workloads = Workloads::new(or_all(&plan.workloads));
     workloads.set_up(&mut session)?;
+    progress::set_up(&mut session)?;
     let harness = Harness { model: cluster::model(&plan.binary, dir, &[MEMORY.to_owned()])?, seed };
     let restores = Restores::start(harness, &workloads, &mut session)?;
 
-    let all: Vec<Client<'_>> = workloads.clients().into_iter().chain([restores.client()]).collect();
+    let mut all: Vec<Client<'_>> = workloads.clients().into_iter().chain([restores.client()]).collect();
+    all.extend(cluster.nodes().map(progress::probe));
     let clients = &Clients::new(&all, Duration::from_millis(plan.pace_ms));
     let newest = std::thread::scope(|scope| {
         for (at, client) in all.into_iter().enumerate() {
@@ -89,7 +97,9 @@ fn run_cluster(plan: &Plan, seed: u64, dir: &Path) -> Result<(), String> {
             scope.spawn(move || clients.work(at, client, session));
         }
         // The cluster is moved in: a failure kills it, and so frees the clients that wait for a response.
-        let mut operator = Operator { cluster, disks, session, clients };
+        let (progress_bound, longest_pause) = (Duration::from_secs(plan.progress_seconds), Duration::ZERO);
+        let mut operator =
+            Operator { cluster, disks, clocks, session, clients, progress_bound, longest_pause };
         let injected = inject_faults(plan, &mut operator, &workloads, &mut rng);
         clients.stop();
         say(&clients.summary());
@@ -100,13 +110,20 @@ fn run_cluster(plan: &Plan, seed: u64, dir: &Path) -> Result<(), String> {
     restores.verify(&newest, plan.restores)
 }
 
-fn start_cluster(plan: &Plan, dir: &Path, disks: &Disks) -> Result<Cluster, String> {
+fn start_cluster(plan: &Plan, dir: &Path, disks: &Disks, clocks: &Clocks) -> Result<Cluster, String> {
     let (nodes, faults) = (usize::from(plan.nodes), or_all(&plan.faults));
     let arguments = [CLUSTER_ARGUMENTS.map(String::from).as_slice(), plan.start_args.as_slice()].concat();
-    let network = faults.contains(&Fault::Partition).then(|| Network::enter(nodes)).transpose()?;
+    let has_any = |kinds: &[Fault]| kinds.iter().any(|kind| faults.contains(kind));
+    let network = has_any(&[Fault::Partition, Fault::CutLinks]).then(|| Network::enter(nodes)).transpose()?;
     let mut cluster = Cluster::new(&cluster::model(&plan.binary, dir, &arguments)?, nodes, network)?;
-    if faults.contains(&Fault::FullDisk) {
-        cluster.nodes().for_each(|at| cluster.node(at).environment.extend(disks.environment(at)));
+    for at in cluster.nodes() {
+        let environment = &mut cluster.node(at).environment;
+        if has_any(&[Fault::FullDisk, Fault::HungDisk]) {
+            shim::add(environment, disks.environment(at));
+        }
+        if has_any(&[Fault::Clock]) {
+            shim::add(environment, clocks.environment(at));
+        }
     }
     cluster.bootstrap()?;
     cluster.place_ranges()?;
@@ -136,6 +153,10 @@ fn inject_faults(
             let strike = Strike { node, hold, table, rng: StdRng::seed_from_u64(rng.random()) };
             let recovered = operator.inject(*fault, strike).and_then(|()| wait_recovered(operator));
             recovered.map_err(|why| format!("{title}: {why}"))?;
+            let pause = std::mem::take(&mut operator.longest_pause);
+            if !pause.is_zero() {
+                say(&format!("         the healthy nodes went on within {pause:.1?}"));
+            }
         }
     }
     operator.clients.demand_first_steps();

@@ -89,6 +89,8 @@ pub(super) fn require(holds: bool, violation: impl FnOnce() -> String) -> Attemp
 pub(super) struct Session {
     pub(super) rng: StdRng,
     targets: Vec<Target>,
+    /// `None`: each connection goes to a random node.
+    pub(super) only_node: Option<usize>,
     wire: Option<Wire>,
     /// The node, the setting and the statement that were used last appear in the report of a failure.
     node: usize,
@@ -99,7 +101,15 @@ pub(super) struct Session {
 impl Session {
     pub(super) fn new(targets: Vec<Target>, seed: u64) -> Session {
         let rng = StdRng::seed_from_u64(seed);
-        Session { rng, targets, wire: None, node: 0, read_path: None, statement: String::new() }
+        Session {
+            rng,
+            targets,
+            only_node: None,
+            wire: None,
+            node: 0,
+            read_path: None,
+            statement: String::new(),
+        }
     }
 
     /// Takes the connection out of the session, or opens one.
@@ -107,7 +117,7 @@ impl Session {
         if let Some(wire) = self.wire.take() {
             return Ok(wire);
         }
-        self.node = self.rng.random_range(0..self.targets.len());
+        self.node = self.only_node.unwrap_or_else(|| self.rng.random_range(0..self.targets.len()));
         self.read_path = None;
         Ok(Wire::connect(&self.targets[self.node], RESPONSE_TIMEOUT)?)
     }

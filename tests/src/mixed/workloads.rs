@@ -15,6 +15,7 @@ mod registry;
 mod scratch;
 mod sequence;
 mod stream;
+mod timeline;
 mod truncate;
 mod write_skew;
 
@@ -25,7 +26,7 @@ use rand::RngExt;
 use super::clients::Client;
 use super::session::{Attempt, Session};
 pub use registry::WorkloadKind;
-pub(super) use registry::{Checksums, Workloads};
+pub(super) use registry::{Checksums, DUPLICATE_TABLE, Workloads};
 pub(super) use truncate::TRUNCATING_CLIENT;
 
 /// The keys of a table that is split lie below this number.

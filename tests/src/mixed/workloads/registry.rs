@@ -6,13 +6,13 @@ use clap::ValueEnum;
 
 use super::{
     ROWS, Workload, advisory, bank, bulk, constraints, indexes, large_objects, notify, queue, registers,
-    scratch, sequence, stream, truncate, write_skew,
+    scratch, sequence, stream, timeline, truncate, write_skew,
 };
 use crate::mixed::clients::Client;
 use crate::mixed::session::{Attempt, Session, require};
 
 /// An earlier attempt, whose outcome was unknown, has created the tables.
-const DUPLICATE_TABLE: &str = "42P07";
+pub(in crate::mixed) const DUPLICATE_TABLE: &str = "42P07";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub enum WorkloadKind {
@@ -27,6 +27,7 @@ pub enum WorkloadKind {
     Registers,
     Scratch,
     Sequence,
+    Timeline,
     Truncate,
     WriteSkew,
     // It is last, because it follows the tables of those before it.
@@ -47,6 +48,7 @@ impl WorkloadKind {
             WorkloadKind::Registers => Box::new(registers::Registers::default()),
             WorkloadKind::Scratch => Box::new(scratch::Scratch::default()),
             WorkloadKind::Sequence => Box::new(sequence::Sequence::default()),
+            WorkloadKind::Timeline => Box::new(timeline::Timeline),
             WorkloadKind::Truncate => Box::new(truncate::Truncate::default()),
             WorkloadKind::WriteSkew => Box::new(write_skew::WriteSkew),
             WorkloadKind::Stream => {
