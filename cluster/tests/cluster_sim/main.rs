@@ -8,6 +8,7 @@
 //! `PHANTOM_SEED=n` runs one (or is the first of many), and with `PHANTOM_TRACE=1` prints every fault and message.
 
 mod ailments;
+mod clocks;
 mod recovery;
 mod repairs;
 mod runs;
