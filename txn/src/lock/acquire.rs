@@ -2,8 +2,11 @@
 //!
 //! Each looks at `is_spread` again afterwards: a gateway that has joined in between may have copied the table.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
+
+use futures::FutureExt;
 
 use super::LockTable;
 use super::object::LockObject;
@@ -13,6 +16,7 @@ use crate::distributed::locks::Scope;
 use crate::distributed::{locks, unlock};
 use crate::injected::Bug;
 use crate::large::Large;
+use crate::outage::RangeSet;
 use crate::participant::cache::Newest;
 use crate::session::{Holders, SessionState};
 use crate::{Error, Key, Result, TxnDb};
@@ -108,7 +112,15 @@ impl TxnDb {
         self.unrestored.check_keys(std::slice::from_ref(key))?;
         loop {
             let request = Request { table, metrics, txn: owner, key, mode };
-            let Some(before) = request.acquire(wait).await? else { return Ok(None) };
+            // A commit in an unavailable range keeps its row locks, and a waiter's snapshot would stop garbage collection.
+            let needed = |ranges: &RangeSet| self.range_among(ranges, std::slice::from_ref(key));
+            let mut attempt = pin!(request.acquire(wait));
+            let outcome = match attempt.as_mut().now_or_never() {
+                Some(outcome) => outcome,
+                None if mode.of_row() == 0 => attempt.await,
+                None => self.unless_unavailable(&needed, attempt).await?,
+            };
+            let Some(before) = outcome? else { return Ok(None) };
             if mode.of_row() == 0 || self.participant.large.len() == 0 {
                 return Ok(Some(before));
             }

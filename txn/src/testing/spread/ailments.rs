@@ -154,7 +154,6 @@ fn work_goes_on_beside_any_ailment() {
 }
 
 #[test]
-#[ignore = "it fails: a statement that waits for a row lock in an unavailable range keeps its snapshot"]
 fn collection_goes_on_while_a_range_is_lost() {
     passes(|seed| run(seed, NODES, None, beside_collection));
 }
@@ -195,7 +194,6 @@ fn a_leader_that_keeps_ranges_beyond_its_links_is_caught() {
 }
 
 #[test]
-#[ignore = "it proves nothing while the same seeds fail without the bug"]
 fn collection_that_waits_for_a_lost_range_is_caught() {
     caught("no collection", |seed| run(seed, NODES, Some(Bug::GcWaitsForLostRanges), beside_collection));
 }
