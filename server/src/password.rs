@@ -11,6 +11,7 @@ use sql::Oid;
 use sql::catalog::{Descriptor, RoleDescriptor};
 use sql::node::SqlNode;
 use sql::session::Session;
+use sql::session::run::any_catalog;
 use sql::shared::Sessions;
 use std::path::Path;
 use std::sync::Arc;
@@ -24,8 +25,6 @@ const LENGTH: usize = 24;
 pub(crate) const FILE: &str = "postgres-password";
 const RESET: &str = "RESET-ACCESS";
 const RESET_RETRY_INTERVAL: Duration = Duration::from_millis(200);
-/// The database that always exists. Roles are the same in all databases.
-const POSTGRES: Oid = Oid(5);
 
 /// Sets a password if no superuser has one, since nobody could manage the server otherwise: on the first start, after an
 /// interrupted start, or after running without passwords. Returns the password if it was generated. It is then written to its
@@ -55,13 +54,14 @@ pub(crate) async fn ensure(
     };
     let verifier = verifier(&password);
     let set = |role: &mut RoleDescriptor| role.verifier = Some(verifier.clone());
-    Session::change_first_superuser(node, sessions, POSTGRES, &set).await.map_err(failed)?;
+    let database = any_catalog(node).map_err(failed)?.database;
+    Session::change_first_superuser(node, sessions, database, &set).await.map_err(failed)?;
     Ok(config.first_password.is_none().then_some(password))
 }
 
 /// A first superuser that an operator has disabled gets no password.
 fn is_needed(node: &SqlNode) -> sql::Result<bool> {
-    let catalog = sql::session::run::catalog(node, POSTGRES)?;
+    let catalog = any_catalog(node)?;
     let is_superuser = |role: &RoleDescriptor| role.superuser && role.login;
     let has_password = |object: &Arc<Descriptor>| matches!(&**object, Descriptor::Role(role) if is_superuser(role) && role.verifier.is_some());
     Ok(catalog.role_by_oid(Oid::BOOTSTRAP_ROLE).is_some_and(is_superuser)
@@ -121,7 +121,8 @@ pub(crate) async fn reset(services: Option<Arc<Services>>, verifier: String) -> 
         (role.superuser, role.login, role.valid_until) = (true, true, None);
         role.verifier = Some(verifier.clone());
     };
-    let changed = Session::change_first_superuser(&services.sql, &services.sessions, POSTGRES, &reset).await;
+    let database = any_catalog(&services.sql).map_err(|error| error.to_string())?.database;
+    let changed = Session::change_first_superuser(&services.sql, &services.sessions, database, &reset).await;
     let role = changed.map_err(|error| error.to_string())?;
     tracing::warn!(role, "an operator has reset the access of the first superuser");
     Ok(())

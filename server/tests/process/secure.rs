@@ -162,6 +162,22 @@ async fn the_last_superuser_stays_and_an_offline_command_brings_back_the_first()
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_start_and_a_reset_need_no_database_postgres() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path(), &["--password", "first"]);
+    let client = connect(server.login().dbname("template1").password("first")).await.unwrap();
+    client.batch_execute("DROP DATABASE postgres").await.unwrap();
+    server.stop();
+
+    run(&["reset-access", "--data-dir", dir.path().to_str().unwrap()]).unwrap();
+    let server = Server::start(dir.path(), &[]);
+    let password = fs::read_to_string(dir.path().join("postgres-password")).unwrap();
+    let client = connect(server.login().dbname("template1").password(password.trim())).await.unwrap();
+    assert_eq!(value(&client, "SHOW is_superuser").await, "on");
+    server.stop();
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_login_is_bound_to_certificates_of_any_hash_and_to_renewed_ones() {
     let dir = tempfile::tempdir().unwrap();
     let (certificate, key) = (dir.path().join("tls.crt"), dir.path().join("tls.key"));

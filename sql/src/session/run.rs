@@ -26,6 +26,12 @@ pub fn catalog(node: &SqlNode, database: Oid) -> Result<Arc<CatalogSnapshot>> {
     })
 }
 
+/// The catalog of some database, for the roles, which are the same in all. Any one database may have been dropped, even `postgres`.
+pub fn any_catalog(node: &SqlNode) -> Result<Arc<CatalogSnapshot>> {
+    let first = node.catalog.all().into_iter().min_by_key(|catalog| catalog.database);
+    first.ok_or_else(|| SqlError::internal("there is no database"))
+}
+
 /// The result columns of a plan, shared.
 pub fn columns(plan: &Plan) -> Option<Arc<[OutputColumn]>> {
     plan.columns.as_deref().map(Arc::from)
@@ -150,10 +156,8 @@ impl Login {
 
 /// Looks up who wants to connect to what; unknown names come out in `Login::checked`.
 pub fn login(node: &SqlNode, database: &str, role: &str) -> Result<Login> {
-    /// The database that always exists; roles are the same in all of them.
-    const POSTGRES: Oid = Oid(5);
     let found = node.catalog.database_named(database);
-    let catalog = catalog(node, found.unwrap_or(POSTGRES))?;
+    let catalog = found.map_or_else(|| any_catalog(node), |oid| catalog(node, oid))?;
     let known = catalog.role(role);
     let role = known.map_or(Oid::NONE, |role| role.oid);
     let descriptor = found.and_then(|oid| catalog.get(oid));
