@@ -180,10 +180,6 @@ impl Role {
         let (order, orders) = watch::channel(if is_lapsed { Order::Join } else { Order::Retire });
         let directives = Directives { role: self.clone(), meta_leader: (channel.peer(), term), order };
         channel.serve(Service::Server, Arc::new(directives));
-        if let Some(following) = self.following().filter(|_| !self.is_own(channel)) {
-            let writer = ShareWriter::new(self.node.cluster.clone(), following.replica.clone());
-            channel.serve(Service::Backup, Arc::new(writer));
-        }
         let (mut heard, mut leaseholder) = (orders.clone(), self.node.cluster.leaseholder());
         let silence = self.node.cluster.scale(SILENCE_TIMEOUT);
         let is_silent = async {
@@ -201,7 +197,20 @@ impl Role {
             () = channel.closed() => {}
             () = is_silent => {}
             () = is_replaced => {}
+            () = self.serve_backups(channel), if !self.is_own(channel) => {}
         }
+    }
+
+    /// Never ends. The channel may open before the follower services start, as after a start or a hand-over. Requests queue until then.
+    async fn serve_backups(&self, channel: &Arc<Channel>) {
+        let replica = loop {
+            if let Some(following) = self.following() {
+                break following.replica.clone();
+            }
+            sleep(CHECK_INTERVAL).await;
+        };
+        channel.serve(Service::Backup, Arc::new(ShareWriter::new(self.node.cluster.clone(), replica)));
+        std::future::pending().await
     }
 
     async fn serve_epoch(
