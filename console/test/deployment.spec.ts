@@ -136,7 +136,9 @@ test('a save during which the leader fails is made once, and Overview warns of t
 });
 
 test('Overview finds rows outside their region', async ({ ui, db }) => {
-  await db.sql(`CREATE TABLESPACE on_mars WITH (regions = 'mars', strict = off); CREATE TABLE rovers (id int) TABLESPACE on_mars`);
+  await db.sql(
+    `CREATE TABLESPACE on_mars WITH (regions = 'mars', strict = off); CREATE TABLE rovers (id int) TABLESPACE on_mars`,
+  );
   await ui.logIn();
   await expect(ui.panel('Health')).toContainText('rows may be outside their regions');
 });
