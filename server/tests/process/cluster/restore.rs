@@ -62,7 +62,7 @@ async fn the_rows_go_to_their_own_ranges_and_the_next_meta_leader_goes_on() {
     assert_eq!(error(&client, "INSERT INTO items VALUES (1, 0, repeat(md5('7'), 8))").await, "23505");
 
     let shape =
-        "SELECT concat_ws(' ', count(*) > 10, bool_and(cardinality(voters) = 3), max(bytes) < 2 << 20)
+        "SELECT concat_ws(' ', count(*) > 10, bool_and(cardinality(voters) = 5), max(bytes) < 2 << 20)
                  FROM pg_ranges WHERE placement <> 'global'";
     assert_eq!(value(&client, shape).await, "t t t");
     let splits = |table| {
