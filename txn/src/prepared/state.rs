@@ -64,7 +64,9 @@ impl SerializedState {
         let written = BTreeSet::from_iter(self.writes.iter().filter_map(|(key, _)| storage_id(key)));
         // A change for the log holds the values of a row, and lies in a range of that row's table.
         let beside = |key: &[u8]| {
-            let range = ranges.find(key).filter(|range| range.is_placed())?;
+            let holder = ranges.find(key).filter(|range| range.is_placed())?;
+            // Until a shard of the log has merged into its range, it is a range of its own.
+            let range = holder.slot_for().and_then(|owner| ranges.get(owner)).unwrap_or(holder);
             written.iter().copied().find(|sid| range.spans.meets(&prefix_span(&table_prefix(*sid, 0))))
         };
         let table = |key: &[u8]| storage_id(key).or_else(|| beside(key));
