@@ -248,7 +248,7 @@ pub(crate) async fn next_due(cx: &mut ExecContext<'_>) -> Result<Option<Timestam
     Ok(run_query(select, &[], cx).await?.rows.pop().and_then(|row| Fields::of(row).number()))
 }
 
-/// Makes all waiting sagas due, so that each works out anew how long it has to wait.
+/// Makes all waiting sagas due, so that each computes again how long it has to wait.
 pub(crate) async fn wake_all(now: Timestamp, cx: &mut ExecContext<'_>) -> Result<()> {
     let update = "UPDATE pg_saga.saga SET next_run = $1 WHERE next_run > $1";
     run_query(update, &[timestamp(Some(now))], cx).await.map(drop)
