@@ -122,19 +122,19 @@ fn holds_on(nodes: usize) {
 }
 
 #[test]
-#[ignore = "make sim"]
+#[ignore = "slow: make long T=sim"]
 fn the_stream_equals_the_tables_in_storms() {
     holds_on(3);
 }
 
 #[test]
-#[ignore = "make sim"]
+#[ignore = "slow: make long T=sim"]
 fn the_stream_equals_placed_tables_in_storms() {
     holds_on(placed::NODES);
 }
 
 #[test]
-#[ignore = "make sim"]
+#[ignore = "slow: make long T=sim"]
 fn a_reader_that_passes_pending_heads_is_caught() {
     let failure = (0..8).find_map(|seed| run(seed, 3, Some(Bug::PendingHeadsPassed), storm).err());
     assert!(failure.as_ref().is_some_and(|why| why.contains("wrong stream")), "{failure:?}");

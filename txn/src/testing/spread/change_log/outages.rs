@@ -113,7 +113,7 @@ fn a_lost_shard_stops_only_the_streams_that_may_need_it() {
 }
 
 #[test]
-#[ignore = "make sim"]
+#[ignore = "slow: make long T=sim"]
 fn waits_for_a_node_that_is_down_are_caught() {
     let failure = run(0, 3, Some(Bug::ShardsAwaitMerges), write_without_a_replica).unwrap_err();
     assert!(failure.contains("hangs"), "{failure}");

@@ -58,7 +58,7 @@ fn late_head(cluster: &mut Cluster) {
 }
 
 #[test]
-#[ignore = "make sim"]
+#[ignore = "slow: make long T=sim"]
 fn leaders_know_a_commit_before_its_timestamp() {
     passes(seeds(4), late_head);
     caught(Bug::LeadersNotLatched, &["wrong stream: 0"], late_head);
@@ -77,7 +77,7 @@ fn orphaned_head(cluster: &mut Cluster) {
 }
 
 #[test]
-#[ignore = "make sim"]
+#[ignore = "slow: make long T=sim"]
 fn closing_decides_the_commit_of_a_dead_coordinator() {
     passes(seeds(4), orphaned_head);
     caught(Bug::PendingHeadsPassed, &["wrong stream: 1"], orphaned_head);
@@ -105,7 +105,7 @@ fn head_for_a_new_leader(cluster: &mut Cluster) {
 }
 
 #[test]
-#[ignore = "make sim"]
+#[ignore = "slow: make long T=sim"]
 fn a_new_leader_gets_no_head_below_a_closed_timestamp() {
     passes(seeds(4), head_for_a_new_leader);
     caught(Bug::LatchesStayBehind, &["wrong stream: 0"], head_for_a_new_leader);
