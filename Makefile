@@ -43,7 +43,7 @@ screenshots: console server ## take the manual's pictures of the console
 test: setup ## run the linters and the tests that CI runs, or only the parts T
 	@scripts/test.sh $(T)
 
-test-full: setup ## run all tests on the optimized build, or only the parts T
+test-full: setup ## run all tests, the system tests on the optimized build, or only the parts T
 	@FULL=1 scripts/test.sh $(T)
 
 test-package: package ## install the package in a fresh Debian, and test it there

@@ -5,25 +5,30 @@ cd "$(dirname "$0")/.."
 full() { [ -n "${FULL:-}" ]; }
 # size SHORT FULL
 size() { if full; then echo "$2"; else echo "$1"; fi; }
-if full; then profile=release release=--release; else profile=debug release=; fi
+if full; then profile=release; else profile=debug; fi
 . scripts/programs.sh
 
 # Clippy's driver is rustc with more lints, so the build needs no second pass over all crates. It optimizes less.
-full || export RUSTC_WORKSPACE_WRAPPER="$(command -v clippy-driver)"
+linted() { RUSTC_WORKSPACE_WRAPPER=$(command -v clippy-driver) "$@"; }
 # These tests have a simulated clock, so they give the same result however little CPU time they get.
 simulated='package(sql-saga) | binary_id(cluster::sim) | binary_id(cluster::cluster_sim)
     | package(txn) & test(/^testing::(spread|crashes|restart_simulation)::/)'
-rust_tests() { cargo nextest run $release ${FULL:+--ignore-default-filter} "$@"; }
+# The Rust tests always use `dev`, which has the debug assertions. Optimizing them would take longer than it saves.
+rust_tests() { linted cargo nextest run ${FULL:+--ignore-default-filter} "$@"; }
 
 case $1 in
-    build) cargo build $release --bins --tests --examples ;;
+    build)
+        linted cargo build --bins --tests --examples
+        full || exit 0
+        cargo build --release --bins
+        ;;
     lint)
         cargo fmt --all --check
         scripts/lint.sh
         k8s/operator/test.sh
         ;;
     rust)
-        if full; then cargo clippy --all-targets -- -D warnings; else CARGO_BUILD_WARNINGS=deny cargo build --bins --tests --examples; fi
+        linted env CARGO_BUILD_WARNINGS=deny cargo build --bins --tests --examples
         rust_tests -E "not ($simulated)"
         ;;
     simulated)
