@@ -125,7 +125,11 @@ impl Contents {
             |backup: &&Manifest| backup.database.is_none() || backup.database == restore_target.database;
         let named = restore_target.backup.as_ref().map(|id| self.named(id, serves)).transpose()?;
         let backups: Vec<&Manifest> = match named {
-            Some(named) if restore_target.at.is_none_or(|at| named.ts.millis() <= at.millis()) => vec![named],
+            Some(named)
+                if restore_target.at.is_none_or(|at| named.ts <= at || self.is_same_time(named.ts, at)) =>
+            {
+                vec![named]
+            }
             _ => self.backups.iter().filter(serves).collect(),
         };
         let Some(newest) = backups.last() else {
@@ -181,7 +185,7 @@ impl Contents {
         // A time is given in milliseconds: that of a backup means the backup, if nothing else has it.
         match (
             self.rolled(backups, named, ts)?,
-            backups.iter().rfind(|backup| backup.ts.millis() == ts.millis()),
+            backups.iter().rfind(|backup| self.is_same_time(backup.ts, ts)),
         ) {
             (Some(plan), _) => Ok(plan),
             (None, Some(backup)) => alone(backup),

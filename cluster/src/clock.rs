@@ -9,6 +9,7 @@
 //! Nothing here writes to the log of events, because that reads the time.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
@@ -32,6 +33,9 @@ pub(crate) fn agree(one: i64, other: i64) -> bool {
 pub struct ClusterClock {
     env: Arc<dyn Env>,
     state: ArcSwap<ClockState>,
+    /// A recent reading of the wall clock that agreed with the time, or `i64::MIN`. Each statement reads the time several times, and
+    /// readings just after this one need no comparison. The heartbeats notice a clock that stands still there, or returns there.
+    agreed_at: AtomicI64,
     /// Whoever changes `state` holds this lock.
     storage: Mutex<TimelineStorage>,
 }
@@ -60,23 +64,44 @@ struct TimelineStorage {
 impl ClusterClock {
     pub(crate) fn new(env: Arc<dyn Env>) -> ClusterClock {
         let state = ClockState { origin: own_origin(&*env), ..ClockState::default() };
-        ClusterClock { env, state: ArcSwap::from_pointee(state), storage: Mutex::default() }
+        let agreed_at = AtomicI64::new(i64::MIN);
+        ClusterClock { env, state: ArcSwap::from_pointee(state), agreed_at, storage: Mutex::default() }
     }
 
     /// The cluster's time, since the Unix epoch.
     pub fn time_millis(&self) -> i64 {
-        self.read(wall(&*self.env)).0
+        self.read(wall(&*self.env), |time, _| time)
     }
 
     /// What has to be added to a fresh reading of this machine's wall clock to get the cluster's time. It is 0 while they agree.
+    #[inline]
     pub fn correction_millis(&self, wall_millis: i64) -> i64 {
-        self.read(wall_millis).0 - wall_millis
+        match wall_millis.wrapping_sub(self.agreed_at.load(Relaxed)) {
+            0..JITTER_MILLIS => 0,
+            _ => self.measure_correction(wall_millis),
+        }
+    }
+
+    #[cold]
+    fn measure_correction(&self, wall_millis: i64) -> i64 {
+        let correction = self.read(wall_millis, |time, _| time - wall_millis);
+        if correction == 0 {
+            self.agreed_at.store(wall_millis, Relaxed);
+        }
+        correction
     }
 
     /// The value that timestamps follow.
     pub fn timestamp(&self) -> Ts {
-        let (time, lead) = self.read(wall(&*self.env));
-        timestamp(time + lead)
+        self.read(wall(&*self.env), |time, timeline| timestamp(time + timeline.lead_millis()))
+    }
+
+    /// That value, and the timestamp of the present. The second is higher while the clock catches up with a new lease.
+    pub fn timestamps(&self) -> (Ts, Ts) {
+        self.read(wall(&*self.env), |time, timeline| {
+            let reading = timestamp(time + timeline.lead_millis());
+            (reading, timeline.issued_at(reading))
+        })
     }
 
     /// It includes a step that the clock has made just now.
@@ -91,15 +116,15 @@ impl ClusterClock {
         own - origin
     }
 
-    /// Returns the time, and the lead of the timestamps.
-    fn read(&self, wall_millis: i64) -> (i64, i64) {
+    /// Calls `with` with the time, and with the timeline that belongs to it.
+    fn read<T>(&self, wall_millis: i64, with: impl FnOnce(i64, &Timeline) -> T) -> T {
         let state = self.state.load();
         if agree(wall_millis, state.origin + mono(&*self.env)) {
-            return (wall_millis, state.timeline.lead_millis());
+            return with(wall_millis, &state.timeline);
         }
         let own = self.follow_own_if_sole();
         let state = self.state.load();
-        (state.origin_beside(own) + mono(&*self.env), state.timeline.lead_millis())
+        with(state.origin_beside(own) + mono(&*self.env), &state.timeline)
     }
 
     /// The origins of this machine's wall clock, and of the time that it reports.
@@ -111,7 +136,11 @@ impl ClusterClock {
     /// Returns the origin of this machine's wall clock.
     fn follow_own_if_sole(&self) -> i64 {
         let own = own_origin(&*self.env);
-        if self.state.load().is_sole {
+        let state = self.state.load();
+        if !agree(own, state.origin) {
+            self.agreed_at.store(i64::MIN, Relaxed);
+        }
+        if state.is_sole {
             self.confirm(own);
         }
         own
@@ -191,6 +220,7 @@ impl ClusterClock {
         let mut state = ClockState::clone(&self.state.load());
         change(&mut state, &mut storage);
         self.state.store(Arc::new(state));
+        self.agreed_at.store(i64::MIN, Relaxed);
     }
 }
 

@@ -1,8 +1,8 @@
 //! The clock: this crate's only source of time.
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
-use crate::os::since_boot;
+use crate::os::{since_boot, unix_millis};
 
 /// What a node needs from the machine it runs on. A simulator supplies virtual time.
 pub trait Env: Send + Sync + 'static {
@@ -10,6 +10,27 @@ pub trait Env: Send + Sync + 'static {
     fn mono(&self) -> Duration;
     /// Milliseconds since the Unix epoch. It may jump either way, so it is only one vote for the [cluster's time](crate::clock).
     fn wall_millis(&self) -> u64;
+}
+
+/// A point in time, by both clocks of this machine.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Moment {
+    pub mono: Duration,
+    pub(crate) wall_millis: u64,
+}
+
+impl Moment {
+    pub(crate) const NEVER: Moment = Moment { mono: Duration::MAX, wall_millis: u64::MAX };
+
+    pub fn now(env: &dyn Env) -> Moment {
+        Moment { mono: env.mono(), wall_millis: env.wall_millis() }
+    }
+
+    /// The wall-clock time is rounded up, so that a wall clock which runs right does not reach it first.
+    pub(crate) fn after(self, time: Duration) -> Moment {
+        let millis = u64::try_from(time.as_millis() + 2).unwrap_or(u64::MAX);
+        Moment { mono: self.mono.saturating_add(time), wall_millis: self.wall_millis.saturating_add(millis) }
+    }
 }
 
 /// The operating system's clocks.
@@ -29,9 +50,7 @@ impl Env for SystemEnv {
         since_boot().saturating_sub(self.start)
     }
 
-    #[expect(clippy::disallowed_methods, reason = "this is the wall clock's one entry point")]
     fn wall_millis(&self) -> u64 {
-        let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
+        unix_millis()
     }
 }

@@ -2,6 +2,9 @@
 //!
 //! A gateway's *epoch* is a lease too. It lives on grants of the leaseholder, and is never valid for longer than that one's.
 //! It lapses between two leaseholders.
+//!
+//! A lease expires when either of the machine's clocks says so, because the monotonic clock of a paused virtual machine may stand
+//! still. Both count from the request for the last renewal. So a wrong wall clock does no harm, and a jump costs one renewal.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
@@ -11,7 +14,7 @@ use storage::Ts;
 use tokio::sync::Notify;
 
 use crate::limits::MAX_ELECTION_TIMEOUT;
-use crate::{Env, NodeId};
+use crate::{Env, Moment, NodeId};
 
 /// Numbers the leases of a cluster: a later one has a higher term.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -47,7 +50,9 @@ pub struct Lease {
     env: Arc<dyn Env>,
     /// Nanoseconds of the monotonic clock.
     until: AtomicU64,
-    /// Until when gateways may rely on it, likewise.
+    /// The same moment by the wall clock, in milliseconds. It is written before `until`, and read after it.
+    wall_until: AtomicU64,
+    /// Until when gateways may rely on it, in nanoseconds of the monotonic clock.
     granted_until: AtomicU64,
     over: AtomicBool,
     renewed: Notify,
@@ -65,6 +70,7 @@ impl Lease {
             max_grant: reliable_part(election_timeout),
             env,
             until: AtomicU64::new(0),
+            wall_until: AtomicU64::new(0),
             granted_until: AtomicU64::new(0),
             over: AtomicBool::new(false),
             renewed: Notify::new(),
@@ -72,7 +78,7 @@ impl Lease {
         })
     }
 
-    /// An epoch under the leaseholder of `term`. It is not valid before the first [`Lease::renew`], and has no floor.
+    /// An epoch under the leaseholder of `term`. It is not valid before the first [`Lease::renew_since`], and has no floor.
     pub fn epoch(term: Term, env: Arc<dyn Env>) -> Arc<Lease> {
         Lease::new(term, Ts::ZERO, MAX_ELECTION_TIMEOUT, env)
     }
@@ -86,7 +92,7 @@ impl Lease {
         self.term.store(term.0, SeqCst);
     }
 
-    /// For the owner of an epoch: it is not valid until the next [`Lease::renew`].
+    /// For the owner of an epoch: it is not valid until the next [`Lease::renew_since`].
     pub fn lapse(&self) {
         self.until.store(0, SeqCst);
     }
@@ -100,7 +106,23 @@ impl Lease {
     pub fn is_valid(&self) -> bool {
         let until = self.until.load(SeqCst);
         // A renewal may race with the end.
-        (until == FOREVER || nanos(self.env.mono()) < until) && !self.is_over()
+        (until == FOREVER || self.is_before(until)) && !self.is_over()
+    }
+
+    fn is_before(&self, until: u64) -> bool {
+        if nanos(self.env.mono()) >= until {
+            return false;
+        }
+        let has_expired = self.wall_time_left().is_zero();
+        if has_expired {
+            // A gateway reports a lapse, so setting the wall clock back must not undo one.
+            _ = self.until.compare_exchange(until, 0, SeqCst, SeqCst);
+        }
+        !has_expired
+    }
+
+    fn wall_time_left(&self) -> Duration {
+        Duration::from_millis(self.wall_until.load(SeqCst).saturating_sub(self.env.wall_millis()))
     }
 
     pub fn is_over(&self) -> bool {
@@ -110,7 +132,8 @@ impl Lease {
     /// How long it is valid if no lease acknowledgement is renewed; `None`: it needs none.
     pub fn remaining(&self) -> Option<Duration> {
         let until = self.until.load(SeqCst);
-        (until != FOREVER).then(|| Duration::from_nanos(until).saturating_sub(self.env.mono()))
+        let left = || Duration::from_nanos(until).saturating_sub(self.env.mono()).min(self.wall_time_left());
+        (until != FOREVER).then(left)
     }
 
     /// Waits until it is valid (`true`) or over.
@@ -139,7 +162,7 @@ impl Lease {
     /// neither votes nor releases its followers before that time has passed.
     pub fn grant(&self) -> Duration {
         let now = self.env.mono();
-        let until = self.until.load(SeqCst).min(nanos(now + self.max_grant));
+        let until = self.until.load(SeqCst).min(nanos(now + self.max_grant.min(self.wall_time_left())));
         self.granted_until.fetch_max(until, SeqCst);
         // Whoever ends the lease looks at the grants afterwards.
         if self.is_over() { Duration::ZERO } else { Duration::from_nanos(until).saturating_sub(now) }
@@ -154,16 +177,24 @@ impl Lease {
         nanos(self.env.mono()) < self.granted_until.load(SeqCst)
     }
 
-    /// Extends an epoch by the reply to a request that was `sent` at that time of the monotonic clock. It counts seven eighths
-    /// of the grant, for clocks that differ in rate.
-    pub fn renew(&self, sent: Duration, granted: Duration) {
-        self.until.fetch_max(nanos(sent + reliable_part(granted.min(self.max_grant))), SeqCst);
+    /// Extends an epoch by the reply to a request that was `sent` at that moment. It counts seven eighths of the grant, for clocks
+    /// that differ in rate.
+    pub fn renew_since(&self, sent: Moment, granted: Duration) {
+        let until = sent.after(reliable_part(granted.min(self.max_grant)));
+        self.wall_until.store(until.wall_millis, SeqCst);
+        self.until.fetch_max(nanos(until.mono), SeqCst);
         self.renewed.notify_waiters();
     }
 
-    /// May also shorten it: the voters have changed. `Duration::MAX` is for ever.
-    pub(crate) fn hold_until(&self, until: Duration) {
-        self.until.store(nanos(until), SeqCst);
+    /// The same by the monotonic clock alone, for a lease that relies on no other node's promise.
+    pub fn renew(&self, sent: Duration, granted: Duration) {
+        self.renew_since(Moment { mono: sent, ..Moment::NEVER }, granted);
+    }
+
+    /// May also shorten it: the voters have changed. [`Moment::NEVER`] is for ever.
+    pub(crate) fn hold_until(&self, until: Moment) {
+        self.wall_until.store(until.wall_millis, SeqCst);
+        self.until.store(nanos(until.mono), SeqCst);
         self.renewed.notify_waiters();
     }
 

@@ -72,7 +72,7 @@ use storage::engine::RangeId;
 
 pub use clock::ClusterClock;
 pub use descriptor::{Descriptor, SplitAt};
-pub use env::{Env, SystemEnv};
+pub use env::{Env, Moment, SystemEnv};
 pub use error::{Error, ProposeError, Result};
 pub use format::Format;
 pub use handler::{NoHandler, RangeHandler};

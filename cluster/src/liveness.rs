@@ -2,7 +2,7 @@
 //!
 //! The leader of the meta group sends a heartbeat to every node. A node that acknowledges it does not vote in the meta group,
 //! not even for itself, for its election timeout (`timeouts`) after receiving it. The leader counts each lease acknowledgement from when it sent the
-//! heartbeat, and for a shorter time: clocks may differ in rate by an eighth. Only durations of monotonic clocks count.
+//! heartbeat, and for a shorter time: clocks may differ in rate by an eighth. Only durations count, and never the difference of two nodes' clocks.
 //!
 //! Why two leases are never valid at once: a new leader needs the votes of a majority, which shares a node with the one that
 //! the old lease counts. That node votes only when its lease acknowledgement has expired, or was released by a leader that had
@@ -275,7 +275,7 @@ impl Liveness {
                 state.heard.insert(from, Heard { at: now, is_blank });
                 self.note_clock(&mut state, from, sent, wall_millis);
                 if let Some(leadership) = &mut state.leadership {
-                    leadership.supported(from, term, sent.saturating_add(reliable_part(duration)));
+                    leadership.supported(from, term, sent, reliable_part(duration));
                 }
                 self.renew(&state);
             }

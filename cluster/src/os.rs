@@ -1,4 +1,4 @@
-//! The clock and the TCP options that differ between operating systems. [`storage::os`] selects the implementation.
+//! The clocks and the TCP options that differ between operating systems. [`storage::os`] selects the implementation.
 
 use std::io;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd};
@@ -14,10 +14,23 @@ pub(crate) fn since_boot() -> Duration {
     const CLOCK: libc::clockid_t = libc::CLOCK_BOOTTIME;
     #[cfg(not(target_os = "linux"))]
     const CLOCK: libc::clockid_t = libc::CLOCK_MONOTONIC;
+    let now = read_clock(CLOCK);
+    Duration::new(now.tv_sec as u64, now.tv_nsec as u32)
+}
+
+/// Reads the wall clock. Each response to a client does that, and `SystemTime` would take several times as many instructions.
+#[inline]
+pub(crate) fn unix_millis() -> u64 {
+    let now = read_clock(libc::CLOCK_REALTIME);
+    u64::try_from(now.tv_sec).map_or(0, |seconds| seconds * 1000 + now.tv_nsec as u64 / 1_000_000)
+}
+
+#[inline]
+fn read_clock(clock: libc::clockid_t) -> libc::timespec {
     let mut now = libc::timespec { tv_sec: 0, tv_nsec: 0 };
     // SAFETY: it writes to `now` and nowhere else.
-    assert_eq!(unsafe { libc::clock_gettime(CLOCK, &raw mut now) }, 0, "the system has a monotonic clock");
-    Duration::new(now.tv_sec as u64, now.tv_nsec as u32)
+    assert_eq!(unsafe { libc::clock_gettime(clock, &raw mut now) }, 0, "the system has this clock");
+    now
 }
 
 /// A socket option that detects a dead peer.

@@ -7,12 +7,19 @@
 //! Nothing measures the time while no node runs, so a wrong clock at a start looks like a long downtime. Timestamps skip such a time.
 //! It leaves a *gap* between two periods, which counts toward no retention.
 //!
-//! The meta group and the backup locations store a timeline as JSON. Its numbers are milliseconds. Times have the type [`Ts`] too.
+//! A new lease may have to begin ahead of the clock, until that can `catch_up`.
+//!
+//! The meta group and the backup locations store a timeline as JSON. The numbers of periods are milliseconds. Times have the type
+//! [`Ts`] too.
+
+mod catch_up;
 
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use storage::Ts;
+
+use catch_up::CatchUps;
 
 /// The timestamps follow a smaller step of the clock: they skip ahead, or wait for it.
 pub(crate) const MIN_STEP_MILLIS: i64 = 2_000;
@@ -30,6 +37,8 @@ pub struct Timeline {
     /// The oldest comes first.
     past: Vec<Period>,
     current: Period,
+    #[serde(default)]
+    catch_ups: CatchUps,
 }
 
 /// The timestamps from `from` up to `until`, which is excluded. They are `lead` ahead of the time.
@@ -49,7 +58,8 @@ impl Period {
 impl Default for Timeline {
     /// Every timestamp is its time.
     fn default() -> Timeline {
-        Timeline { past: vec![], current: Period { from: 0, until: i64::MAX, lead: 0 } }
+        let current = Period { from: 0, until: i64::MAX, lead: 0 };
+        Timeline { past: vec![], current, catch_ups: CatchUps::default() }
     }
 }
 
@@ -66,23 +76,29 @@ impl Timeline {
 
     /// The time at which a timestamp was issued.
     pub fn time_of(&self, ts: Ts) -> Ts {
-        let oldest = self.past.first().unwrap_or(&self.current);
+        let (ts, oldest) = (self.catch_ups.reading_of(ts), self.past.first().unwrap_or(&self.current));
         let period = self.periods().rfind(|period| period.from <= millis(ts)).unwrap_or(oldest);
         shifted(ts, period.lead.saturating_neg())
     }
 
     /// The timestamp of a time, as if the clock had always run as it does now. It suits times that are computed from the present.
     pub fn relative_timestamp(&self, time: Ts) -> Ts {
-        shifted(time, self.current.lead)
+        self.issued_at(shifted(time, self.current.lead))
+    }
+
+    /// The timestamp that is issued when the clock which timestamps follow has this reading.
+    pub fn issued_at(&self, reading: Ts) -> Ts {
+        self.catch_ups.timestamp_at(reading)
     }
 
     /// The timestamps at which the clock has shown a time, or will show it, in ascending order. There is none if the clock has skipped
-    /// the time, and there are several if it was set back.
+    /// the time or if it is forgotten, and there are several if it was set back.
     pub fn timestamps_at(&self, time: Ts) -> Vec<Ts> {
         let has_it = |(period, until): &(&Period, i64)| {
             (period.from..*until).contains(&millis(time).saturating_add(period.lead))
         };
-        self.known_periods().filter(has_it).map(|(period, _)| shifted(time, period.lead)).collect()
+        let readings = self.known_periods().filter(has_it).map(|(period, _)| shifted(time, period.lead));
+        readings.filter(|it| self.catch_ups.is_known(*it)).map(|it| self.issued_at(it)).collect()
     }
 
     /// The times of the timestamps from `first` to `last`, as spans that include both ends. A step divides them, and so does a gap
@@ -139,9 +155,9 @@ impl Timeline {
         self.begin_period(at, at, lead);
     }
 
-    /// A lease begins at `time`. Earlier ones have issued timestamps below `limit`.
-    pub(crate) fn resume(&mut self, limit: Ts, time: i64) {
-        let (limit, lead) = (millis(limit), self.current.lead);
+    /// A lease begins at `time`. Earlier ones have issued timestamps below `stored`.
+    pub(crate) fn resume(&mut self, stored: Ts, time: i64) {
+        let (limit, lead) = (millis(stored), self.current.lead);
         // Timestamps have to continue above the limit, and need no more of a lead than that takes.
         let needed = (limit - time).max(0);
         match time + lead - limit {
@@ -149,7 +165,7 @@ impl Timeline {
             ahead if ahead > MIN_GAP_MILLIS => {
                 self.begin_period(limit, time + lead.min(needed), lead.min(needed))
             }
-            _ => {}
+            _ => self.catch_ups.begin(timestamp(time + lead), stored),
         }
     }
 
@@ -241,7 +257,7 @@ mod tests {
     fn a_downtime_has_timestamps_and_expires_nothing() {
         let mut timeline = Timeline::default();
         timeline.resume(at(100), 100 * MINUTE - 2_000);
-        assert_eq!(timeline, Timeline::default(), "a quick restart");
+        assert_eq!(timeline.periods().count(), 1, "a quick restart");
         timeline.resume(at(100), 5_000 * MINUTE);
         assert_eq!(meanings(&timeline, 200), [200]);
         assert_eq!(timeline.times_of(at(90), at(5_010)), [(at(90), at(5_010))]);

@@ -94,14 +94,14 @@ impl Tso {
     }
 
     fn try_reserving(&self, reserved: u64) -> Result<Option<Ts>> {
-        let wall = self.clock().0;
+        let (Ts(wall), Ts(present)) = self.clock.timestamps();
         loop {
             let last = self.last.load(SeqCst);
             let limit = self.limit.load(SeqCst);
             if limit == 0 {
                 return Err(Error::NotReady);
             }
-            let ts = following(last.saturating_add(reserved), limit, wall);
+            let ts = following(last.saturating_add(reserved), limit, wall, present);
             if limit.saturating_sub(wall) <= reserve() || limit.saturating_sub(ts) <= span(TSO_ROOM) / 2 {
                 self.request_once();
             }
@@ -167,11 +167,12 @@ impl Tso {
     }
 }
 
-/// The value after `last`. It follows the clock only while `TSO_ROOM` is left below the limit, so that a clock ahead of the
-/// limit cannot use up what is left in one step. A node that works has its next limit long before.
-fn following(last: u64, limit: u64, wall: u64) -> u64 {
+/// The value after `last`. It follows the `present` only while the clock leaves half of `TSO_ROOM` below the limit, so that a clock
+/// ahead of the limit cannot use up what is left in one step. A node that works has its next limit long before. A lease's first
+/// limit always lasts until the clock has caught up with it.
+fn following(last: u64, limit: u64, wall: u64, present: u64) -> u64 {
     let next = last.saturating_add(1);
-    if wall.saturating_add(span(TSO_ROOM)) < limit { next.max(wall) } else { next }
+    if wall.saturating_add(span(TSO_ROOM) / 2) < limit { next.max(present) } else { next }
 }
 
 /// Time between the clock and the limit at which a higher one is requested.

@@ -24,13 +24,18 @@ impl TxnDb {
         self.backend.clock()
     }
 
+    /// The newest timestamp that does not lie in the future.
+    pub fn present(&self) -> Ts {
+        self.timeline().issued_at(self.clock()).max(self.snapshot_ts())
+    }
+
     /// Converts between timestamps and wall-clock times.
     pub fn timeline(&self) -> Arc<Timeline> {
         self.backend.node().map(|node| node.cluster_clock().timeline()).unwrap_or_default()
     }
 
     /// From now on no commit takes a timestamp at or below `ts`, under whichever lease and clock. It must not lie above
-    /// both `clock` and `snapshot_ts`. May wait for the log.
+    /// `present`. May wait for the log.
     pub async fn seal(&self, ts: Ts) -> Result<()> {
         if self.peers.is_gateway() {
             return self.seal_at_meta_leader(ts).await;

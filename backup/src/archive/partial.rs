@@ -131,7 +131,7 @@ impl Contents {
                 (None, Some(_)) => others.is_none(),
                 (None, None) => others.as_ref().map_or(!has_others, |plan| plan.ts < backup.ts),
             };
-            backup.is_partial() && is_chosen && target.at.is_none_or(|at| at.millis() == backup.ts.millis())
+            backup.is_partial() && is_chosen && target.at.is_none_or(|at| self.is_same_time(at, backup.ts))
         };
         self.backups
             .iter()

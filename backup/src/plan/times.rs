@@ -18,6 +18,12 @@ impl Contents {
         self.timeline(self.cluster_at(ts)).time_of(ts)
     }
 
+    /// Whether two timestamps have the same time, in the milliseconds in which users give times.
+    pub(crate) fn is_same_time(&self, one: Ts, other: Ts) -> bool {
+        one.millis().abs_diff(other.millis()) <= 1
+            && self.time_of(one).millis() == self.time_of(other).millis()
+    }
+
     /// The spans of `restorable` as times. A step of the clock divides a span.
     pub fn restorable_times(&self) -> Vec<(Ts, Ts)> {
         self.restorable()

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use cluster::driver::Event;
-use cluster::{Env as _, Lease, Leaseholder};
+use cluster::{Lease, Leaseholder, Moment};
 
 use crate::report::Counter;
 use crate::world::{Due, MS, Pid, Verdict, World};
@@ -35,14 +35,14 @@ impl World {
             epoch.end();
             return self.post(pid, Event::EpochEnded);
         }
-        let sent = process.clock.mono();
+        let sent = Moment::now(&*process.clock);
         let leader = self.hosts[&node].process.as_ref().filter(|leader| leader.paused_until <= self.now);
         // An only voter serves again at once after a crash, which its gateways learn of from their connections.
         let is_granting = |lease: &&Arc<Lease>| lease.term() == term && lease.remaining().is_some();
         if let Some(lease) = leader.and_then(|leader| leader.lease.as_ref()).filter(is_granting)
             && self.are_connected(node, pid.node)
         {
-            epoch.renew(sent, lease.grant());
+            epoch.renew_since(sent, lease.grant());
         }
         Ok(())
     }

@@ -8,7 +8,7 @@ use crate::proto::placement::{Request, Response};
 use crate::remote::Fetch;
 use crate::snapshot::Export;
 use crate::transport::{Frame, Full, HeartbeatMessage, Transport};
-use crate::{Liveness, NodeId};
+use crate::{Lease, Liveness, Moment, NodeId, Term};
 
 const BEGIN: i64 = 1_700_000_000_000;
 const MONTH: i64 = 30 * 24 * 3_600_000;
@@ -170,4 +170,66 @@ fn a_month_of_sleep_is_no_step() {
     let nodes = Nodes::start(&[0], 1);
     nodes.pass(MONTH);
     assert_eq!((nodes.errors(), nodes.0[0].1.unstored_timeline()), ((vec![0], 0), None));
+}
+
+#[test]
+fn the_correction_follows_a_jump_at_once_and_a_clock_that_stands_still_with_the_heartbeats() {
+    let nodes = Nodes::start(&[0; 3], 3);
+    let (machine, clock, _) = &nodes.0[1];
+    let correction = || clock.correction_millis(machine.wall_millis().cast_signed());
+    for offset in [0, MONTH, 0, -MONTH, 0] {
+        nodes.set(&[0, offset, 0]);
+        assert_eq!(correction(), -offset);
+    }
+    for stopped_for in (200..=2_000).step_by(200) {
+        nodes.set(&[0, -stopped_for, 0]);
+        nodes.heartbeats();
+    }
+    assert_eq!(correction(), 2_000);
+}
+
+/// Returns three nodes, and the valid lease of the first.
+fn serving() -> (Nodes, Arc<Lease>) {
+    let nodes = Nodes::start(&[0; 3], 3);
+    let (machine, _, leader) = &nodes.0[0];
+    let lease = Lease::new(Term(1), Ts::ZERO, leader.timeouts().election, machine.clone());
+    leader.serve(Some(lease.clone()));
+    nodes.heartbeats();
+    assert!(lease.is_valid());
+    (nodes, lease)
+}
+
+#[test]
+fn a_pause_that_only_the_wall_clock_shows_expires_a_lease_and_the_acknowledgements_in_flight() {
+    let (nodes, lease) = serving();
+    nodes.pass(100);
+    nodes.0[0].2.tick();
+    nodes.set(&[60_000, 0, 0]);
+    assert_eq!((lease.grant(), lease.is_valid()), (Duration::ZERO, false));
+    nodes.deliver();
+    nodes.deliver();
+    assert_eq!((lease.grant(), lease.is_valid()), (Duration::ZERO, false));
+}
+
+#[test]
+fn a_lease_is_renewed_whatever_the_wall_clock_shows() {
+    let (nodes, lease) = serving();
+    for offset in [MONTH, 2 * MONTH, -MONTH, 0] {
+        nodes.set(&[offset, 0, 0]);
+        nodes.heartbeats();
+        assert!(lease.is_valid(), "{offset}");
+    }
+}
+
+#[test]
+fn an_epoch_that_the_wall_clock_has_expired_needs_a_grant_that_was_requested_afterwards() {
+    let (machine, granted) = (Arc::new(Machine::default()), Duration::from_secs(1));
+    let (epoch, sent) = (Lease::epoch(Term(1), machine.clone()), Moment::now(&*machine));
+    machine.offset.store(60_000, SeqCst);
+    epoch.renew_since(sent, granted);
+    assert!(!epoch.is_valid());
+    machine.offset.store(0, SeqCst);
+    assert!(!epoch.is_valid(), "a lapse is not undone");
+    epoch.renew_since(Moment::now(&*machine), granted);
+    assert!(epoch.is_valid());
 }

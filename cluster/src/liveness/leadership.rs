@@ -1,6 +1,6 @@
 //! The leader's side of the lease: it sends heartbeats, counts the acknowledgements, and steps down when a majority stays silent.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;
@@ -9,9 +9,9 @@ use super::{LeaseAck, Liveness, LivenessState};
 use crate::clock::mono_millis;
 use crate::driver::InjectedBug;
 use crate::lease::nanos;
-use crate::limits::{HEARTBEAT_INTERVAL, ITERATION_STALL, LAPSE};
+use crate::limits::{HEARTBEAT_INTERVAL, ITERATION_STALL, LAPSE, MAX_ELECTION_TIMEOUT};
 use crate::transport::HeartbeatMessage;
-use crate::{Lease, NodeId};
+use crate::{Lease, Moment, NodeId};
 
 /// The voters of the meta group: two sets while they change, each of which needs its majority.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -30,7 +30,9 @@ pub(super) struct Leadership {
     term: u64,
     quorum: Quorum,
     /// By node: until when its acknowledgements count.
-    acknowledged: BTreeMap<NodeId, Duration>,
+    acknowledged: BTreeMap<NodeId, Moment>,
+    /// When the heartbeats were sent whose acknowledgements may still count. Those repeat only the monotonic time.
+    sent: VecDeque<Moment>,
     /// `None` before the node serves, and while it hands over.
     lease: Option<Arc<Lease>>,
     heartbeat_at: Duration,
@@ -52,26 +54,44 @@ impl Leadership {
         self.lease.as_ref()
     }
 
-    pub(super) fn supported(&mut self, by: NodeId, term: u64, until: Duration) {
-        if term == self.term {
+    /// A node has acknowledged the heartbeat that was `sent` at that monotonic time. That counts for `time` from then on.
+    pub(super) fn supported(&mut self, by: NodeId, term: u64, sent: Duration, time: Duration) {
+        let heartbeat = self.sent.get(self.sent.partition_point(|it| it.mono < sent));
+        if let Some(heartbeat) = heartbeat.filter(|_| term == self.term) {
+            let until = Moment { mono: sent, ..*heartbeat }.after(time);
             let newest = self.acknowledged.entry(by).or_default();
-            *newest = until.max(*newest);
+            if newest.mono <= until.mono {
+                *newest = until;
+            }
         }
     }
 
+    fn note_heartbeat(&mut self, now: Moment) {
+        self.heartbeat_at = now.mono + HEARTBEAT_INTERVAL;
+        while self.sent.front().is_some_and(|oldest| oldest.mono + MAX_ELECTION_TIMEOUT < now.mono) {
+            self.sent.pop_front();
+        }
+        self.sent.push_back(now);
+    }
+
     /// Until when a majority will vote for nobody else.
-    fn supported_until(&self, own: NodeId) -> Duration {
+    fn supported_until(&self, own: NodeId) -> Moment {
+        let mono = self.supported_by_clock(own, |until| until.mono);
+        Moment { mono, wall_millis: self.supported_by_clock(own, |until| until.wall_millis) }
+    }
+
+    fn supported_by_clock<T: Copy + Default + Ord>(&self, own: NodeId, clock: fn(Moment) -> T) -> T {
         let of = |node: &NodeId| match self.acknowledged.get(node) {
-            _ if *node == own => Duration::MAX,
-            Some(until) => *until,
-            None => Duration::ZERO,
+            _ if *node == own => clock(Moment::NEVER),
+            Some(until) => clock(*until),
+            None => T::default(),
         };
         let majority = |voters: &Vec<NodeId>| {
-            let mut ends: Vec<Duration> = voters.iter().map(of).collect();
+            let mut ends: Vec<T> = voters.iter().map(of).collect();
             ends.sort_unstable_by(|a, b| b.cmp(a));
             ends.get(voters.len() / 2).copied()
         };
-        self.quorum.0.iter().filter_map(majority).min().unwrap_or(Duration::ZERO)
+        self.quorum.0.iter().filter_map(majority).min().unwrap_or_default()
     }
 }
 
@@ -87,6 +107,7 @@ impl Liveness {
             term,
             quorum,
             acknowledged,
+            sent: VecDeque::new(),
             lease,
             heartbeat_at: now,
             listens_since: now,
@@ -160,13 +181,13 @@ impl Liveness {
     pub(super) fn renew(&self, state: &LivenessState) {
         if let Some(leadership @ Leadership { lease: Some(lease), .. }) = &state.leadership {
             let endless = self.injected == Some(InjectedBug::LeaseNeverLapses);
-            lease.hold_until(if endless { Duration::MAX } else { leadership.supported_until(self.node) });
+            lease.hold_until(if endless { Moment::NEVER } else { leadership.supported_until(self.node) });
         }
     }
 
     pub(super) fn send_heartbeats(&self, state: &mut LivenessState, now: Duration) {
         let Some(leadership) = &mut state.leadership else { return };
-        let supported = leadership.supported_until(self.node);
+        let supported = leadership.supported_by_clock(self.node, |until| until.mono);
         let stalls_at = self.disk_stalls_at.load(SeqCst).min(self.iteration_stalls_at.load(SeqCst));
         let is_stalled = supported != Duration::MAX && stalls_at <= nanos(now);
         if is_stalled {
@@ -182,7 +203,7 @@ impl Liveness {
         if is_stalled || now < leadership.heartbeat_at {
             return;
         }
-        leadership.heartbeat_at = now + HEARTBEAT_INTERVAL;
+        leadership.note_heartbeat(Moment { mono: now, wall_millis: self.env.wall_millis() });
         let serves = leadership.lease.as_ref().map(|lease| lease.term());
         let (term, (_, origin)) = (leadership.term, self.clock.origins());
         let wall_millis = (origin + mono_millis(now)).max(0).cast_unsigned();
@@ -217,13 +238,16 @@ mod tests {
             let leadership = Leadership {
                 term: 3,
                 quorum: Quorum([nodes(new), nodes(old)]),
-                acknowledged: [(NodeId(2), at(9)), (NodeId(3), at(5))].into(),
+                acknowledged: [(2, 9), (3, 5)]
+                    .map(|(id, until)| (NodeId(id), Moment::default().after(at(until))))
+                    .into(),
+                sent: VecDeque::new(),
                 lease: None,
                 heartbeat_at: at(0),
                 listens_since: at(0),
                 elected_at: at(0),
             };
-            leadership.supported_until(NodeId(1))
+            leadership.supported_until(NodeId(1)).mono
         };
         assert_eq!(until(&[1], &[]), Duration::MAX);
         assert_eq!(until(&[1, 2, 3], &[]), at(9));

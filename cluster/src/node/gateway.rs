@@ -10,7 +10,7 @@ use storage::engine::{RangeId, WriteBatch};
 use super::{Node, Proposal};
 use crate::driver::Event;
 use crate::limits::GATEWAY_STALL;
-use crate::{Lease, Route};
+use crate::{Lease, Moment, Route};
 
 /// See the module documentation. When the epoch is over everything is rejected with `LeadershipLost`. The node ends it by
 /// itself when it loses a range that it has not given back, learns of a later meta term, or installs a snapshot.
@@ -46,9 +46,9 @@ impl Gateway {
         &self.lease
     }
 
-    /// See [`Lease::renew`].
-    pub fn renew(&self, sent: Duration, granted: Duration) {
-        self.lease.renew(sent, granted);
+    /// See [`Lease::renew_since`].
+    pub fn renew(&self, sent: Moment, granted: Duration) {
+        self.lease.renew_since(sent, granted);
     }
 
     /// Ends the epoch. The node gives up its ranges, and their proposals in flight end with `Unknown`.

@@ -17,7 +17,7 @@ use cluster::proto::txn::{
     EpochRequest, Garbage, GiveBack, Join, Joined, Leave, Renew, Renewed, Resume, Resumed, SafePoints,
 };
 use cluster::rpc::{Channel, Service};
-use cluster::{Gateway, Lease, RangeHandler};
+use cluster::{Gateway, Lease, Moment, RangeHandler};
 use futures::future::{Either, select};
 use storage::Ts;
 use storage::engine::{RangeId, Span, WriteBatch};
@@ -258,8 +258,7 @@ fn oldest_snapshot(db: &TxnDb) -> Ts {
 }
 
 async fn renew(db: &TxnDb, epoch: &OwnEpoch, term: &GatewayTerm, is_suspended: bool) -> Result<()> {
-    let now = || term.node.env().mono();
-    db.peers.stale.expire(now());
+    db.peers.stale.expire(term.node.env().mono());
     let oldest = oldest_snapshot(db);
     let covered = db.participant.covered.take(|_| true).into_iter();
     let garbage =
@@ -272,7 +271,7 @@ async fn renew(db: &TxnDb, epoch: &OwnEpoch, term: &GatewayTerm, is_suspended: b
         unreachable: links::unreachable(db),
         is_suspended,
     };
-    let sent = now();
+    let sent = Moment::now(&**term.node.env());
     let renewed: Renewed = term.meta_leader.call(Kind::Renew(renew)).await?;
     db.observe(Ts(renewed.snapshot));
     db.raise_safe_points(renewed.safe_points.unwrap_or_default());

@@ -12,7 +12,7 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use cluster::proto::txn::request::Kind;
 use cluster::rpc::Channel;
-use cluster::{Gateway, Lease, Node, Ranges, Route};
+use cluster::{Gateway, Lease, Moment, Node, Ranges, Route};
 use futures::future::{BoxFuture, select};
 use parking_lot::Mutex;
 use storage::Ts;
@@ -130,7 +130,7 @@ impl OwnEpoch {
         }
     }
 
-    pub(super) fn renew(&self, term: &GatewayTerm, sent: Duration, granted: Duration) {
+    pub(super) fn renew(&self, term: &GatewayTerm, sent: Moment, granted: Duration) {
         if granted.is_zero() {
             term.node.lease().lapse();
             return self.lease.lapse();
@@ -138,8 +138,8 @@ impl OwnEpoch {
         term.node.renew(sent, granted);
         let mut renewed_at = self.renewed_at.lock();
         if term.has_caught_up.load(SeqCst) && !term.is_over() {
-            *renewed_at = sent;
-            self.lease.renew(sent, granted);
+            *renewed_at = sent.mono;
+            self.lease.renew_since(sent, granted);
         }
     }
 

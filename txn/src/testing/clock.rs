@@ -69,6 +69,33 @@ fn a_timestamp_that_was_read_stays_as_it_was_under_a_leader_whose_clock_is_behin
 }
 
 #[test]
+fn commits_just_after_a_restart_have_the_times_at_which_they_happened() {
+    let mut durable_state = DurableState::new(1, Limits::default());
+    for step_micros in [7_000, 250_000, 1_005_000, 1_010_000, 1_020_000, 1_040_000] {
+        let (machine, db) = Machine::start(&durable_state, None).unwrap();
+        let mut before = "first";
+        write(&machine, &db, before);
+        for row in ["second", "third", "fourth"] {
+            durable_state.clock.pass(step_micros - 2_000);
+            let [earlier] = machine.timeline().timestamps_at(db.clock())[..] else {
+                panic!("no clock was set")
+            };
+            durable_state.clock.pass(2_000);
+            let (committed, timeline) = (write(&machine, &db, row), machine.timeline());
+            assert!(
+                db.clock().millis().abs_diff(timeline.time_of(committed).millis()) <= 10,
+                "{step_micros}"
+            );
+            durable_state.clock.pass(1_000);
+            assert_eq!(read(&machine, &db, timeline.relative_timestamp(db.clock())), row);
+            assert_eq!(read(&machine, &db, earlier), std::mem::replace(&mut before, row));
+        }
+        machine.kill();
+        durable_state.cut_power();
+    }
+}
+
+#[test]
 fn the_last_change_of_a_span_may_be_a_deletion_or_not_moved_yet() {
     let (node, db) = TestNode::start(&Limits { buffer_bytes: 4 << 10, ..Limits::default() });
     let last = || block_on(db.last_change(table())).unwrap();

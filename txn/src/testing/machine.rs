@@ -185,6 +185,10 @@ impl Machine {
         Ok((machine, db))
     }
 
+    pub(super) fn timeline(&self) -> Arc<cluster::Timeline> {
+        self.tso.cluster_clock().timeline()
+    }
+
     pub(super) fn is_dead(&self) -> bool {
         self.driver.lock().is_none()
     }

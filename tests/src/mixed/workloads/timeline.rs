@@ -11,7 +11,7 @@ use crate::mixed::clients::Client;
 use crate::mixed::restores::{OUT_OF_REACH, timestamp};
 use crate::mixed::session::{Attempt, Session, require};
 
-/// Commits just after a failover can be dated 2 s late, and clocks that count as right may differ a little.
+/// Clocks that count as right may differ a little, and timestamps wait out a small step.
 const TOLERANCE: Duration = Duration::from_secs(4);
 /// The reads go back far enough to find a commit that is dated too early, and stay within the run's `--gc-ttl`.
 const MAX_AGE: Duration = TOLERANCE.saturating_mul(3);
