@@ -9,10 +9,11 @@
 //! 5. `saga_runner::env` is where that happens: a step in SQL commits together with its line in the log. A `call` of an external system
 //!    has a line before and one after it, and the same key at every attempt.
 //!
-//! `export` writes definitions as SQL.
+//! `deadline` measures how long a saga has been running. `export` writes definitions as SQL.
 //! `values` writes and reads what steps hand to each other. `wait` lets a client wait for the end.
 
 pub mod call;
+mod deadline;
 mod define;
 pub(crate) mod definition;
 mod export;

@@ -1,7 +1,8 @@
-//! Historical reads on a node whose wall clock is set.
+//! Historical reads and sagas on a node whose wall clock is set.
 
 use crate::support::{Client, comes, options, sessions};
-use cluster::{Env, Node, NodeOptions, SystemEnv};
+use crate::terms::{begin, end};
+use cluster::{Env, Leader, Node, NodeOptions, SystemEnv};
 use sql::shared::SingleNode;
 use std::path::Path;
 use std::sync::Arc;
@@ -19,25 +20,31 @@ const HOUR_MILLIS: i64 = 3_600_000;
 struct Settable {
     system: SystemEnv,
     offset_millis: AtomicI64,
+    /// Both clocks are this far ahead.
+    slept_millis: AtomicI64,
 }
 
 impl Env for Settable {
     fn mono(&self) -> Duration {
-        self.system.mono()
+        self.system.mono() + Duration::from_millis(self.slept_millis.load(SeqCst).unsigned_abs())
     }
 
     fn wall_millis(&self) -> u64 {
-        self.system.wall_millis().saturating_add_signed(self.offset_millis.load(SeqCst))
+        let ahead = self.offset_millis.load(SeqCst) + self.slept_millis.load(SeqCst);
+        self.system.wall_millis().saturating_add_signed(ahead)
     }
+}
+
+fn start(disk: &SimVfs, engine: &Arc<AnyEngine>, env: &Arc<Settable>) -> Leader {
+    let small = LogOptions { segment_bytes: 1 << 20, ..LogOptions::default() };
+    let log = RaftLog::open(Arc::new(disk.clone()), Path::new("/log"), small).unwrap();
+    Node::start(NodeOptions::default(), engine.clone(), log, env.clone()).unwrap().leader().unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_historical_read_across_steps_of_the_clock_is_right_or_refused() {
-    let small = LogOptions { segment_bytes: 1 << 20, ..LogOptions::default() };
-    let log = RaftLog::open(Arc::new(SimVfs::new(1)), Path::new("/log"), small).unwrap();
     let (env, engine) = (Arc::new(Settable::default()), Arc::new(AnyEngine::from(MemEngine::new())));
-    let leader = Node::start(NodeOptions::default(), engine, log, env.clone()).unwrap().leader().unwrap();
-    let db = TxnDb::new(leader, Limits::default()).unwrap();
+    let db = TxnDb::new(start(&SimVfs::new(1), &engine, &env), Limits::default()).unwrap();
     let node = sql::start(db.clone(), options(Arc::new(SingleNode))).await.unwrap();
     let mut client = Client::new(&node, &sessions(), "postgres");
     client.rows("CREATE TABLE t AS SELECT 0 AS n").await;
@@ -47,7 +54,7 @@ async fn a_historical_read_across_steps_of_the_clock_is_right_or_refused() {
     for offset in [0, HOUR_MILLIS, -HOUR_MILLIS] {
         env.offset_millis.store(offset, SeqCst);
         client.rows("UPDATE t SET n = n + 1").await;
-        let committed = db.clock().max(db.snapshot_ts());
+        let committed = db.present();
         comes("a later time", || db.clock().millis() > committed.millis() + 4).await;
         times.push(env.wall_millis().cast_signed() - 2);
     }
@@ -58,4 +65,37 @@ async fn a_historical_read_across_steps_of_the_clock_is_right_or_refused() {
     env.offset_millis.store(2 * HOUR_MILLIS, SeqCst);
     let skipped = client.query(&read(times[0] + HOUR_MILLIS / 2)).await.unwrap_err();
     assert!(skipped.message().contains("skipped"), "{skipped:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_deadline_passes_only_while_the_node_runs() {
+    let (disk, env) = (SimVfs::new(1), Arc::new(Settable::default()));
+    let engine = Arc::new(AnyEngine::from(MemEngine::new()));
+    let store = start(&disk, &engine, &env);
+    let (node, sessions) = begin(&store).await;
+    let mut client = Client::new(&node, &sessions, "postgres");
+    client
+        .rows("CREATE SAGA s(n int) DEADLINE '1h' AS (STEP a DO $$ SELECT 1 $$, STEP b DO $$ SELECT 2 $$)")
+        .await;
+    // No runner sees a saga before its transaction commits.
+    for name in ["first", "second"] {
+        client
+            .rows(&format!("BEGIN; SELECT saga_start('s', ROW(1), '{name}'); PREPARE TRANSACTION '{name}'"))
+            .await;
+    }
+    end(node, sessions, vec![client]).await;
+    store.shutdown().unwrap();
+    drop(store);
+
+    env.offset_millis.store(720 * HOUR_MILLIS, SeqCst);
+    let store = start(&disk, &engine, &env);
+    let (node, sessions) = begin(&store).await;
+    let mut client = Client::new(&node, &sessions, "postgres");
+    for (name, state) in [("first", "completed"), ("second", "compensated")] {
+        client.rows(&format!("COMMIT PREPARED '{name}'")).await;
+        node.sagas.ring();
+        let id = client.rows(&format!("SELECT saga_start('s', ROW(1), '{name}')")).await;
+        assert_eq!(client.rows(&format!("SELECT saga_wait({id})")).await, state);
+        env.slept_millis.fetch_add(2 * HOUR_MILLIS, SeqCst);
+    }
 }

@@ -24,7 +24,7 @@ impl HttpClient for Silent {
     }
 }
 
-async fn begin(store: &cluster::Leader) -> (Arc<SqlNode>, Arc<Sessions>) {
+pub(crate) async fn begin(store: &cluster::Leader) -> (Arc<SqlNode>, Arc<Sessions>) {
     let db = TxnDb::new(store.clone(), Limits::default()).unwrap();
     let (node, sessions) = (sql::start(db, options(Arc::new(SingleNode))).await.unwrap(), sessions());
     sql::saga_runner::start(&node, &sessions, Arc::new(Silent));
@@ -32,7 +32,7 @@ async fn begin(store: &cluster::Leader) -> (Arc<SqlNode>, Arc<Sessions>) {
 }
 
 /// As the server ends a term.
-async fn end(node: Arc<SqlNode>, sessions: Arc<Sessions>, clients: Vec<Client>) {
+pub(crate) async fn end(node: Arc<SqlNode>, sessions: Arc<Sessions>, clients: Vec<Client>) {
     node.sagas.close();
     sessions.close();
     sessions.terminate_all();

@@ -130,7 +130,6 @@ async fn start(
     let (id, definition) = current(&saga, cx).await?;
     let args = Values::new(caller, cx.txn.catalog().snapshot()).arguments(&definition, args)?;
     let now = now();
-    let deadline = definition.deadline.and_then(|after| i64::try_from(after.as_micros()).ok());
     let row = [
         int8(Some(id)),
         text(Some(&saga.name)),
@@ -138,7 +137,7 @@ async fn start(
         text(Some(args)),
         oid(caller.role),
         timestamp(Some(now)),
-        timestamp(deadline.map(|after| now.saturating_add(after))),
+        timestamp(definition.new_deadline(&cx.node.db)),
         oid(saga.scope),
         text(Some(schema_name(cx.txn.catalog().snapshot(), saga.schema))),
     ];

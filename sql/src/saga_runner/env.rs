@@ -81,10 +81,11 @@ impl DatabaseEnv {
         let memory = Mutex::new(Memory { results: steps.results, requests: steps.requests });
         let Record { token, args, role, .. } = record;
         let lead_millis = runner.node.db.timeline().lead_millis();
-        (
-            DatabaseEnv { runner, database, claim, definition, role, token, args, memory, lead_millis },
-            steps.log,
-        )
+        let env = DatabaseEnv { runner, database, claim, definition, role, token, args, memory, lead_millis };
+        let mut log = steps.log;
+        let left = log.deadline.and_then(|stored| env.definition.micros_left(stored, &env.runner.node.db));
+        log.deadline = left.map(|left| env.now().saturating_add(left));
+        (env, log)
     }
 
     /// The microseconds by which the clock has been set forward since the saga was read. Its timers ignore that.
