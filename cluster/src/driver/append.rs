@@ -186,6 +186,9 @@ impl<W> Driver<W> {
     }
 
     fn send(&mut self, outbox: &mut Outbox) {
+        if outbox.0.is_empty() {
+            return;
+        }
         for (to, (frames, _)) in std::mem::take(&mut outbox.0) {
             let Some(network) = &self.network else { return };
             if !self.awaits_snapshot(to) && network.transport.send(to, frames).is_err() {

@@ -103,6 +103,10 @@ fn format(code: u16) -> Result<Format> {
 
 /// Text from the client; 22021 names the first bytes that are not UTF-8.
 pub(super) fn utf8(bytes: &[u8]) -> Result<&str> {
+    // Most names of portals are empty.
+    if bytes.is_empty() {
+        return Ok("");
+    }
     std::str::from_utf8(bytes).map_err(|error| {
         let at = error.valid_up_to();
         let bad: Vec<String> = bytes[at..].iter().take(4).map(|b| format!("0x{b:02x}")).collect();

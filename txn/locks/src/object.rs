@@ -7,7 +7,6 @@
 //! | table | `00 01 · database u32 · table u32` |
 //! | advisory key | `00 02 · database u32 · high u32 · low u32 · 01 (one key of 64 bits) or 02 (two of 32)` |
 
-use smallvec::SmallVec;
 use txn_keys::Key;
 
 /// A table or an advisory key.
@@ -28,29 +27,24 @@ pub enum LockObject {
 
 const TABLE: u8 = 1;
 const ADVISORY: u8 = 2;
+/// Bytes of a table's key.
+const TABLE_LENGTH: usize = 10;
 /// Bytes of the longest key.
 const MAX_LENGTH: usize = 15;
 
 impl LockObject {
     /// Its key in the lock table.
     pub fn key(self) -> Key {
-        let mut key = SmallVec::<u8, MAX_LENGTH>::new();
-        key.push(0);
-        match self {
-            LockObject::Table { database, table } => {
-                key.push(TABLE);
-                key.extend(database.to_be_bytes());
-                key.extend(table.to_be_bytes());
-            }
+        let (kind, numbers, space, length) = match self {
+            LockObject::Table { database, table } => (TABLE, [database, table, 0], 0, TABLE_LENGTH),
             LockObject::Advisory { database, high, low, pair } => {
-                key.push(ADVISORY);
-                key.extend(database.to_be_bytes());
-                key.extend(high.to_be_bytes());
-                key.extend(low.to_be_bytes());
-                key.push(1 + u8::from(pair));
+                (ADVISORY, [database, high, low], 1 + u8::from(pair), MAX_LENGTH)
             }
-        }
-        Key::copy_from_slice(&key)
+        };
+        let mut key = [0; MAX_LENGTH];
+        key[2..MAX_LENGTH - 1].copy_from_slice(numbers.map(u32::to_be_bytes).as_flattened());
+        (key[1], key[MAX_LENGTH - 1]) = (kind, space);
+        Key::copy_from_slice(&key[..length])
     }
 
     /// The object of a key; `None`: it is a row's.

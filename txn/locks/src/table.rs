@@ -16,6 +16,7 @@
 
 mod foreign;
 
+use std::collections::hash_map::Entry;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::SeqCst};
 
@@ -289,10 +290,10 @@ impl LockTable {
 
     fn change<T>(&self, key: &Key, change: impl FnOnce(&mut KeyLock) -> T) -> Option<T> {
         let mut shard = self.shard(key).lock();
-        let lock = shard.get_mut(key)?;
-        let result = change(lock);
-        if lock.is_free() {
-            shard.remove(key);
+        let Entry::Occupied(mut lock) = shard.entry(key.clone()) else { return None };
+        let result = change(lock.get_mut());
+        if lock.get().is_free() {
+            lock.remove();
         }
         Some(result)
     }

@@ -146,7 +146,10 @@ impl Transaction {
     /// All required reads that are in memory, in key order, each key once.
     pub(crate) fn take_required(&mut self) -> Vec<(Key, Require)> {
         let locks = self.locks.iter().filter_map(|held| Some((held.key.clone(), held.require?)));
-        each_key_once(locks.chain(self.required.drain(..)).collect(), Require::and)
+        let mut all = Vec::with_capacity(self.locks.len() + self.required.len());
+        all.extend(locks);
+        all.append(&mut self.required);
+        each_key_once(all, Require::and)
     }
 
     /// For an injected bug only.

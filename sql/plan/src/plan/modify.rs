@@ -824,12 +824,14 @@ impl ModifyPlan {
 
     /// The command tag for a number of rows.
     pub fn tag(&self, rows: u64) -> String {
-        match self.action {
-            ModifyAction::Insert { .. } => format!("INSERT 0 {rows}"),
-            ModifyAction::Update { .. } => format!("UPDATE {rows}"),
-            ModifyAction::Delete { .. } | ModifyAction::Referential => format!("DELETE {rows}"),
-            ModifyAction::Merge { .. } => format!("MERGE {rows}"),
-        }
+        let command = match self.action {
+            ModifyAction::Insert { .. } => "INSERT 0 ",
+            ModifyAction::Update { .. } => "UPDATE ",
+            ModifyAction::Delete { .. } | ModifyAction::Referential => "DELETE ",
+            ModifyAction::Merge { .. } => "MERGE ",
+        };
+        // This takes a third of the instructions of `format!`.
+        String::with_capacity(32) + command + rows.format_into(&mut core::fmt::NumBuffer::new())
     }
 }
 

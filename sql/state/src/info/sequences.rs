@@ -1,6 +1,7 @@
 //! The state of `currval` and `lastval`, and sequence values passed to and from expressions.
 
 use crate::shared::SequenceState;
+use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 use sql_types::Oid;
 
@@ -10,10 +11,10 @@ pub struct SessionSequences(parking_lot::Mutex<SequenceValues>);
 
 #[derive(Debug, Default)]
 struct SequenceValues {
-    by_sequence: std::collections::HashMap<Oid, i64>,
+    by_sequence: FxHashMap<Oid, i64>,
     last: Option<Oid>,
     /// Values fetched for the calls of `nextval` in the expression that is evaluated next.
-    fetched: std::collections::HashMap<Oid, std::vec::IntoIter<i64>>,
+    fetched: FxHashMap<Oid, std::vec::IntoIter<i64>>,
     /// What `setval` requested and the statement has still to store.
     unstored: Vec<(Oid, SequenceState)>,
     /// The calls of `nextval` and `setval` so far.

@@ -7,11 +7,12 @@
 use super::peers::MetaLeader;
 use futures::FutureExt;
 use parking_lot::Mutex;
+use rustc_hash::FxHashMap;
 use sql_catalog::catalog::SequenceDescriptor;
 use sql_catalog::catalog::store::sequence_key;
 use sql_catalog::txn_error;
 use sql_types::{Oid, Result, SqlError, SqlState};
-use std::collections::{HashMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::Mutex as AsyncMutex;
@@ -74,11 +75,11 @@ impl SequenceState {
 /// The node's reserved values by sequence.
 #[derive(Default)]
 pub struct Sequences {
-    cached: Mutex<HashMap<Oid, Arc<AsyncMutex<Cached>>>>,
+    cached: Mutex<FxHashMap<Oid, Arc<AsyncMutex<Cached>>>>,
     /// Of a gateway.
     meta_leader: Option<Arc<dyn MetaLeader>>,
     /// What a gateway has of sequences with a cache.
-    borrowed: Mutex<HashMap<Oid, Arc<Mutex<VecDeque<i64>>>>>,
+    borrowed: Mutex<FxHashMap<Oid, Arc<Mutex<VecDeque<i64>>>>>,
 }
 
 impl Sequences {

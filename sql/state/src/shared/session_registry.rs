@@ -222,6 +222,18 @@ impl SessionHandle {
 }
 
 impl SessionHandle {
+    /// Runs `future` until it ends, or until the statement is asked to stop (`None`), even if that is deferred.
+    pub async fn or_cancel_request<F: Future>(&self, mut future: Pin<&mut F>) -> Option<F::Output> {
+        std::future::poll_fn(|cx| {
+            if let Poll::Ready(output) = future.as_mut().poll(cx) {
+                return Poll::Ready(Some(output));
+            }
+            self.running.register(cx.waker());
+            if self.cancel.is_requested() { Poll::Ready(None) } else { Poll::Pending }
+        })
+        .await
+    }
+
     /// Runs `future`, which sends to the client, until it ends or the session is terminated (`None`): a client that
     /// reads nothing must not keep its session, nor its place.
     pub async fn or_terminated<F: Future>(&self, mut future: Pin<&mut F>) -> Option<F::Output> {

@@ -105,8 +105,12 @@ impl Shard {
         self.evict_to(budget - cost);
         self.bytes += cost;
         let (hash, has_row) = (hash as u32, version.row.is_some());
-        let bytes = [key, header(ts, version.tag).as_flattened(), row].concat().into();
-        let entry = Entry { bytes, epoch, hash, key_len, has_row, is_referenced: false };
+        let header = header(ts, version.tag);
+        let mut bytes = Vec::with_capacity(key.len() + size_of_val(&header) + row.len());
+        bytes.extend_from_slice(key);
+        bytes.extend_from_slice(header.as_flattened());
+        bytes.extend_from_slice(row);
+        let entry = Entry { bytes: bytes.into(), epoch, hash, key_len, has_row, is_referenced: false };
         self.entries.insert_unique(widened(hash), entry, |entry| widened(entry.hash));
     }
 

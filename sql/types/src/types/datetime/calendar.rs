@@ -1,7 +1,6 @@
 //! Days and microseconds since 2000-01-01 against the proleptic Gregorian calendar.
 
 use std::sync::OnceLock;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 pub const MICROS_PER_SECOND: i64 = 1_000_000;
 pub const MICROS_PER_MINUTE: i64 = 60 * MICROS_PER_SECOND;
@@ -143,10 +142,16 @@ pub fn correct_clock(correction: Correction) {
     CORRECTION.get_or_init(|| correction);
 }
 
-/// Microseconds since 2000-01-01 UTC.
-#[expect(clippy::disallowed_methods, reason = "the one place where statements get their time")]
+/// Microseconds since 2000-01-01 UTC. A statement asks five times, and `SystemTime` would take three times as many instructions.
 pub fn now() -> i64 {
-    let micros = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_micros() as i64;
+    let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
+    // SAFETY: it writes to `time` and nowhere else.
+    assert_eq!(
+        unsafe { libc::clock_gettime(libc::CLOCK_REALTIME, &raw mut time) },
+        0,
+        "the system has a clock"
+    );
+    let micros = time.tv_sec * MICROS_PER_SECOND + time.tv_nsec / 1000;
     micros + CORRECTION.get().map_or(0, |correction| correction(micros / 1000) * 1000) - UNIX_EPOCH_MICROS
 }
 
