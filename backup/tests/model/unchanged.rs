@@ -8,7 +8,7 @@ use crate::{files, filled};
 /// Takes an incremental backup, checks it without the archive, and returns how many rows it read.
 async fn rows_read(world: &World) -> u64 {
     let backup = world.back_up(true).await;
-    let restore = world.plan(Some(backup.ts)).await.unwrap();
+    let restore = world.plan(Some(world.db.timeline().time_of(backup.ts))).await.unwrap();
     assert!(backup.parent.is_some() && !restore.plan().has_archive());
     assert!(world.rows_of(restore, txn::lasting()).await.unwrap() == world.rows);
     backup.entries_read.unwrap()

@@ -252,11 +252,11 @@ impl World {
         .await
     }
 
-    /// The state after each commit from this one on is what the files give for its timestamp.
+    /// The state after each commit from this one on is what the files give for its time.
     pub(crate) async fn check_history(&self, first: usize) {
         for (number, (ts, rows)) in self.history.iter().enumerate().skip(first) {
             assert!(
-                self.restored(Some(*ts), txn::lasting()).await.unwrap() == *rows,
+                self.restored(Some(self.db.timeline().time_of(*ts)), txn::lasting()).await.unwrap() == *rows,
                 "after commit {number}"
             );
         }
