@@ -10,6 +10,7 @@ use super::utility::{Outcome, done};
 use futures::future::BoxFuture;
 use sql_catalog::catalog::CatalogSnapshot;
 use sql_catalog::txn_error;
+use sql_ddl::jobs::invalidate::require_intact;
 use sql_plan::plan::prepared::constant;
 use sql_runtime::access::TxnHandle;
 use sql_state::info::identity::Modes;
@@ -68,13 +69,20 @@ impl Session {
             return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
         }
         self.read_as_of(as_of)?;
-        self.seal_as_of().await
+        self.seal_as_of().await?;
+        let Some(ts) = self.past_snapshot() else { return Ok(()) };
+        require_intact(&self.node, ts).await
+    }
+
+    /// The timestamp of a historical read or an imported snapshot. Each statement has to pass `require_intact` with it.
+    pub(super) fn past_snapshot(&self) -> Option<Ts> {
+        self.txn.handle.as_ref()?.past_snapshot()
     }
 
     /// From here on the transaction reads what was committed at a timestamp, and changes nothing.
     fn read_as_of(&mut self, as_of: &str) -> Result<()> {
         let ts = self.evaluate_as_of(as_of)?;
-        if ts > self.node.db.clock().max(self.node.db.snapshot_ts()) {
+        if ts > self.node.db.present() {
             let message = "AS OF SYSTEM TIME lies in the future";
             return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
                 .with_hint("An interval is added to the time of now: write '-10s' for ten seconds ago."));
@@ -175,7 +183,7 @@ impl Session {
     /// Of the timestamps at which the clock has shown a time, the one that can be read. If none can, any shows why.
     fn only_timestamp(&self, candidates: &[Ts]) -> Result<Ts> {
         let db = &self.node.db;
-        let retained = db.gc_safe_point()..=db.clock().max(db.snapshot_ts());
+        let retained = db.gc_safe_point()..=db.present();
         let readable: Vec<Ts> = candidates.iter().copied().filter(|ts| retained.contains(ts)).collect();
         let message = match (&readable[..], candidates) {
             ([ts], _) | ([], [ts, ..]) => return Ok(*ts),

@@ -194,7 +194,7 @@ impl Session {
         let PortalState::Ready { prepared, params } = &portal.state else { return None };
         let enters_as_of = prepared.statement.as_ref().is_some_and(|statement| statement.as_of.is_some());
         let checks_reads = self.txn.modes.isolation == Isolation::Serializable && self.is_read_check_due();
-        if enters_as_of || checks_reads || self.txn.unsealed.is_some() {
+        if enters_as_of || checks_reads || self.past_snapshot().is_some() {
             return None;
         }
         let plan = prepared.plan.as_ref().filter(|plan| plan.is_immediate())?;

@@ -8,6 +8,7 @@ use super::run;
 use super::statements::Prepared;
 use futures::future::BoxFuture;
 use sql_catalog::catalog::Persistence;
+use sql_ddl::jobs::invalidate::require_intact;
 use sql_plan::plan::Plan;
 use sql_runtime::access::TxnHandle;
 use sql_runtime::access::freshness::Upcoming;
@@ -88,6 +89,9 @@ impl Session {
         }
         if self.txn.unsealed.is_some() {
             self.seal_as_of().await?;
+        }
+        if let Some(ts) = self.past_snapshot() {
+            require_intact(&self.node, ts).await?;
         }
         loop {
             let plan = prepared.runs()?;

@@ -2,7 +2,7 @@
 
 use super::nodes::{Nodes, metric};
 use super::spread::{becomes, error};
-use crate::process::harness::{comes, connect, run, value};
+use crate::process::harness::{code, comes, connect, run, value};
 use tokio_postgres::Client;
 
 const OPTIONS: &[&str] = &["--insecure", "--replace-after=2s"];
@@ -402,6 +402,33 @@ async fn a_recovery_invalidates_indexes_and_foreign_keys_until_they_are_repaired
     )
     .await;
     assert!(nodes.running.values().all(|node| !node.log().contains("rebuild the index t_v_key")));
+}
+
+#[tokio::test]
+async fn the_time_before_a_recovery_cannot_be_read() {
+    let (mut nodes, client) = two_regions().await;
+    // Without an index the recovery changes no descriptor, so the catalog of the earlier time stays known.
+    value(&client, "CREATE TABLE lost TABLESPACE us AS SELECT 7 AS v").await;
+    let before = value(&client, "SELECT clock_timestamp() FROM pg_sleep(0.01)").await;
+    let read = |time: &str| format!("SELECT count(*) FROM lost AS OF SYSTEM TIME '{time}'");
+    assert_eq!(value(&client, &read(&before)).await, "1");
+    nodes.kill(3);
+    becomes(&client, "SELECT count(*) FROM pg_nodes WHERE live", 2).await;
+    cluster_recover(&nodes, 1, &["--lost-nodes=3", "--accept-data-loss"]).unwrap();
+
+    for node in [1, 2] {
+        // The recovery ends with a failover, which can end a session.
+        for statement in [read(&before), format!("BEGIN AS OF SYSTEM TIME '{before}'")] {
+            let is_refused = async || {
+                let refusal = nodes.client(node).await.batch_execute(&statement).await.unwrap_err();
+                (code(&refusal) == "72000").then(|| format!("{refusal:?}"))
+            };
+            let refusal = comes("the refusal", is_refused).await;
+            assert!(refusal.contains("precedes a recovery with data loss"), "{refusal}");
+        }
+        let is_read = async || nodes.client(node).await.batch_execute(&read("-1ms")).await.ok();
+        comes("a later time", is_read).await;
+    }
 }
 
 #[tokio::test]

@@ -8,6 +8,8 @@
 //!
 //! The marks commit before the first statement can meet the loss: before a range is reset, or before a node that was recovered alone
 //! takes sessions. No table lock is taken, because a transaction that waits for a lost range may hold one.
+//!
+//! The catalog of an earlier timestamp lacks the marks, so a transaction that reads the past is refused from then on.
 
 use super::catalog_txn::CatalogTxn;
 use futures::future::BoxFuture;
@@ -17,14 +19,17 @@ use sql_catalog::catalog::store::system_key;
 use sql_catalog::catalog::{CatalogSnapshot, Descriptor, TableDescriptor, storage_of};
 use sql_catalog::txn_error;
 use sql_runtime::node::SqlNode;
-use sql_types::{Oid, Result};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use storage::Ts;
 use storage::key::prefix_span;
 use txn::{LockSession, SpanSet, Transaction};
 
 /// This system row holds the timestamp, as 8 bytes little-endian, of the last recovery from one node whose marks are made.
 const TORN_RECOVERY_ROW: &str = "torn recovery";
+/// This system row gets another value with each commit of marks.
+const MARKS_ROW: &str = "recovery marks";
 
 /// At the meta leader, before `phantomdb cluster recover` resets these ranges.
 pub fn before_reset(
@@ -50,6 +55,20 @@ pub fn after_torn_recovery(node: &Arc<SqlNode>) -> BoxFuture<'_, Result<()>> {
     })
 }
 
+/// Fails with 72000 if a recovery may have damaged what was committed at a timestamp, which the caller has pinned.
+pub fn require_intact(node: &SqlNode, ts: Ts) -> BoxFuture<'_, Result<()>> {
+    Box::pin(async move {
+        let key = system_key(MARKS_ROW);
+        let latest = node.db.view(node.db.snapshot_ts().max(ts)).get(&key).await.map_err(txn_error)?;
+        if latest.is_none() || latest == node.db.view(ts).get(&key).await.map_err(txn_error)? {
+            return Ok(());
+        }
+        Err(SqlError::new(SqlState::SNAPSHOT_TOO_OLD, "the snapshot precedes a recovery with data loss")
+            .with_detail("Rows and index entries of that time may be missing.")
+            .with_hint("Read a later time, or restore a backup."))
+    })
+}
+
 /// `record` adds a write to the transaction of the marks.
 async fn invalidate(node: &Arc<SqlNode>, spans: &SpanSet, record: impl Fn(&mut Transaction)) -> Result<()> {
     let locks = LockSession::new(node.db.clone(), 0);
@@ -61,6 +80,7 @@ async fn invalidate(node: &Arc<SqlNode>, spans: &SpanSet, record: impl Fn(&mut T
             let found = [&affected.indexes, &affected.foreign_keys, &affected.shadow_tables];
             counts.iter_mut().zip(found).for_each(|(count, found)| *count += found.len());
         }
+        marks.txn.put(system_key(MARKS_ROW), node.db.snapshot_ts().0.to_le_bytes().to_vec().into());
         record(&mut marks.txn);
         if marks.commit(&CancelToken::default(), || ()).await? {
             let [indexes, foreign_keys, cancelled_rewrites] = counts;

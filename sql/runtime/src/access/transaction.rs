@@ -254,6 +254,11 @@ impl TxnHandle {
         Ok(())
     }
 
+    /// The timestamp that `read_at` was given.
+    pub fn past_snapshot(&self) -> Option<Ts> {
+        self.open.as_deref().filter(|_| self.reads_past).map(Transaction::statement_ts)
+    }
+
     /// Opens the store's transaction now, so that its snapshot lasts over statements.
     pub fn open(&mut self, node: &SqlNode) -> &mut Transaction {
         if self.open.is_none() {
