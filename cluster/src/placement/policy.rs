@@ -66,6 +66,20 @@ impl Policy {
         }
     }
 
+    /// Whether it is strict, and its regions have nodes for this many voters, if those that are down count.
+    pub(super) fn has_own_nodes(&self, nodes: &[NodeView], voters: usize) -> bool {
+        let is_own =
+            |node: &&NodeView| node.condition != Condition::Decommissioning && self.covers(&node.locality);
+        self.is_strict && nodes.iter().filter(is_own).count() >= voters
+    }
+
+    /// Whether its strict regions have nodes for this many voters, and enough live ones for their majority. A range then needs no
+    /// voter elsewhere: each of its commits has as many copies as with all voters there.
+    pub fn has_own_majority(&self, nodes: &[NodeView], voters: usize) -> bool {
+        let is_live = |node: &&NodeView| node.condition == Condition::Live && self.covers(&node.locality);
+        self.has_own_nodes(nodes, voters) && nodes.iter().filter(is_live).count() > voters / 2
+    }
+
     /// Whether these nodes could be [`MAX_DEFAULT_VOTERS`] voters that survive what the policy demands.
     fn has_room<'n>(&self, nodes: impl Iterator<Item = &'n NodeView>) -> bool {
         if self.survive == Survive::Zone {

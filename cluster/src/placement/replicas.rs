@@ -212,15 +212,35 @@ impl Planner<'_> {
         (unfitness, pairs(|a, b| a.region == b.region), pairs(|a, b| a == b))
     }
 
+    /// The nodes from which a range's voters are chosen.
+    fn candidates(&self, policy: &Policy, now: &Target, wanted: usize) -> Vec<&NodeView> {
+        let (own, foreign): (Vec<_>, Vec<_>) = self
+            .views(now.voters.iter().copied())
+            .into_iter()
+            .partition(|node| policy.covers(&node.locality));
+        let goes_home = !foreign.is_empty() && policy.has_own_majority(self.all_nodes, wanted);
+        let has_own_nodes = policy.has_own_nodes(self.all_nodes, wanted);
+        // The leadership passes through a voter that stays, so one that is down must not be the only such.
+        let keeps_own = own.iter().any(|node| node.condition == Condition::Live);
+        let may_stay = |node: &NodeView| match goes_home {
+            true => keeps_own && own.iter().any(|it| it.id == node.id),
+            false if has_own_nodes => now.voters.contains(&node.id),
+            false => now.contains(node.id),
+        };
+        let is_usable = |node: &&NodeView| {
+            node.condition == Condition::Live && policy.may_add(&node.locality) || may_stay(node)
+        };
+        self.nodes.values().copied().filter(is_usable).collect()
+    }
+
     fn best(&self, range: &RangeView) -> Target {
         let (now, policy) = (Target::of(&range.descriptor), &*range.policy);
         let staying = self.nodes.values().filter(|node| node.condition != Condition::Decommissioning).count();
-        let is_usable = |node: &&NodeView| {
-            node.condition == Condition::Live && policy.may_add(&node.locality) || now.contains(node.id)
-        };
-        let usable = Vec::from_iter(self.nodes.values().copied().filter(is_usable));
         let wanted = range.wanted_voters(self.all_nodes);
-        let count = odd(wanted.min(staying).min(usable.len()));
+        let usable = self.candidates(policy, &now, wanted);
+        let possible = wanted.min(staying).min(usable.len());
+        // Until a node of strict regions returns, two voters keep two copies of each commit, where one voter would keep one.
+        let count = if policy.has_own_nodes(self.all_nodes, wanted) { possible } else { odd(possible) };
         let (present, mut chosen) = (self.views(now.voters.iter().copied()), vec![]);
         let is_ideal = |score: Score| {
             score.0 == 0 && (score.1 == 0 || usable.iter().all(|node| node.locality == usable[0].locality))

@@ -66,10 +66,14 @@ impl Round<'_> {
                     |id: &NodeId| self.node(*id).is_none_or(|node| node.condition >= Condition::Dead);
                 !staying.is_empty() && staying.iter().all(is_gone)
             };
+            // A statement waits for new storage, which does without a voter that has fallen silent.
+            let is_impatient = status.policy.is_strict && status.is_new_in_regions();
+            let is_late = |node: &NodeId| !range.voters().contains(node) && !self.is_live(*node);
             status.moving.take_if(|it| {
                 it.target.is_reached_by(&range)
                     || !it.target.nodes().all(is_usable)
                     || is_stranded(&it.target)
+                    || is_impatient && it.target.voters.iter().any(is_late)
             });
         }
     }

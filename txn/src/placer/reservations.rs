@@ -146,7 +146,8 @@ fn lack_of_nodes(nodes: &[NodeView], policy: &Policy) -> Option<String> {
     // The storage begins in a shared range. Unless the policy is strict, it would rather keep voters elsewhere than have fewer.
     let present = Vec::from_iter(nodes.iter().map(|node| node.id).filter(|_| !policy.is_strict));
     let (usable, wanted) = (nodes.iter().filter(is_usable).count(), policy.voters(nodes, &present));
-    (usable < wanted).then(|| format!("they have {usable} live nodes with room, and it needs {wanted}"))
+    (usable < wanted && !policy.has_own_majority(nodes, wanted))
+        .then(|| format!("they have {usable} live nodes with room, and it needs {wanted}"))
 }
 
 #[cfg(test)]

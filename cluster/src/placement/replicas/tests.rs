@@ -261,6 +261,27 @@ fn a_strict_policy_waits_for_a_node_in_its_regions() {
 }
 
 #[test]
+fn a_range_enters_strict_regions_while_one_of_their_three_nodes_is_down() {
+    for condition in [Condition::Away, Condition::DiskFull, Condition::Dead] {
+        let mut world = World::new("aa ab ac ba bb bc");
+        for voters in [[1, 3, 4], [1, 4, 5], [3, 4, 5], [4, 5, 6]] {
+            world.add(0, Policy { is_strict: true, ..policy("a", Survive::Zone) }, &voters);
+        }
+        let voters = |world: &World| [0, 1, 2, 3].map(|range| world.replicas(range).0);
+        world.set(3, condition);
+        world.settle();
+        assert_eq!(voters(&world), [vec![1, 2, 3], vec![1, 2], vec![1, 2], vec![1, 2]], "{condition:?}");
+        world.set(2, Condition::Away);
+        assert!(plan(&world.nodes, &world.ranges).moves.is_empty(), "no range goes on with one voter");
+        world.set(2, Condition::Live);
+        world.set(3, Condition::Live);
+        assert!(plan(&world.nodes, &world.ranges).unmet.is_empty());
+        world.settle();
+        assert_eq!(voters(&world), [[1, 2, 3]; 4].map(Vec::from));
+    }
+}
+
+#[test]
 fn replicas_outside_strict_regions_are_not_balanced() {
     let mut world = World::new("aa ba ba ba");
     (0..20)
