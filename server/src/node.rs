@@ -98,6 +98,8 @@ impl Node {
         if let Some((cluster, ports)) = config.cluster.as_ref().zip(ports) {
             let entered = enter(&dir, cluster, ports, env.clone()).await.map_err(|e| e.to_string())?;
             store.joins().map_err(|e| e.to_string())?;
+            // A query can bring this node rows that only other regions may store.
+            sql::resources::encrypt_spills();
             entered.set_snapshot_rate(cluster.snapshot_rate);
             cluster.region_latency.into_iter().for_each(|latency| entered.simulate_region_latency(latency));
             let (transport, replace_after) = (entered.clone(), cluster.replace_after);

@@ -88,7 +88,7 @@ pub(super) fn left(session: &Session, is_migrating: bool) {
 /// A session's error, and the query string that it came from.
 pub(super) fn failed(session: &Session, level: ErrorLevel, error: &SqlError, text: Option<&str>) -> Trace {
     let (trace, who, code) = (Trace::of(error), LogContext::of(session.handle()), error.code());
-    let said = RedactedError::of(error, text);
+    let said = RedactedError::of(session, error, text);
     let statement = said.statement.filter(|_| level >= session.settings().live().log.statement_from);
     let texts =
         [Some(&*said.message), said.detail, said.context, statement.as_deref()].map(|it| it.map(bounded));
@@ -107,7 +107,7 @@ fn is_of_class(code: SqlState, others: &[SqlState]) -> bool {
     others.iter().any(|other| other.class() == code.class())
 }
 
-/// What the log may repeat of an error: no secrets, and no values of parameters.
+/// What the log may repeat of an error: no secrets, no values of parameters, and no rows that must stay in their regions.
 struct RedactedError<'e> {
     message: Cow<'e, str>,
     detail: Option<&'e str>,
@@ -116,7 +116,7 @@ struct RedactedError<'e> {
 }
 
 impl<'e> RedactedError<'e> {
-    fn of(error: &'e SqlError, text: Option<&'e str>) -> RedactedError<'e> {
+    fn of(session: &Session, error: &'e SqlError, text: Option<&'e str>) -> RedactedError<'e> {
         let (fields, code) = (error.fields(), error.code());
         let (detail, context) = (fields.detail.as_deref(), fields.context.as_deref());
         let min = |statement| RedactedError {
@@ -132,15 +132,16 @@ impl<'e> RedactedError<'e> {
         }
         // The commit at Sync has no text, and may have been given any.
         let has_parameters = text.is_none_or(|text| text.contains("$1"));
+        let hides_values = has_parameters || session.may_meet_regional_rows();
         let statement = text.map(shown_text);
         if text.is_some_and(may_hold_secret)
-            || (has_parameters && is_of_class(code, &[SqlState::DATA_EXCEPTION]))
+            || (hides_values && is_of_class(code, &[SqlState::DATA_EXCEPTION]))
         {
             return min(statement);
         }
         let shows_row =
             is_of_class(code, &[SqlState::UNIQUE_VIOLATION, SqlState::WITH_CHECK_OPTION_VIOLATION]);
-        let detail = detail.filter(|_| !(has_parameters && shows_row));
+        let detail = detail.filter(|_| !(hides_values && shows_row));
         RedactedError { message: error.message().into(), detail, context, statement }
     }
 }

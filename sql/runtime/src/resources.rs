@@ -29,6 +29,7 @@ mod temp_files;
 pub mod threads;
 
 pub use blocking_task::BlockingTask;
+pub use encrypted_spill::encrypt_spills;
 pub use engine::Engine;
 pub use held::{HeldBytes, HeldRows};
 pub use memory::NodeMemory;

@@ -58,9 +58,11 @@ fn described(key: &[u8], catalog: &CatalogSnapshot) -> (Option<Oid>, Option<Stri
                 Descriptor::Table(table) if table.storage_id == prefix.sid => Some(table),
                 _ => None,
             });
+            // The record goes to a file of this node, which may be outside the table's regions.
+            let shown = table.filter(|table| !catalog.has_regional_rows(table));
             (
                 table.map(|table| table.oid),
-                table.and_then(|table| values(table, prefix.index_no, key, catalog)),
+                shown.and_then(|table| values(table, prefix.index_no, key, catalog)),
             )
         }
     }

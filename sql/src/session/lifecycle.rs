@@ -183,6 +183,11 @@ impl Session {
         &self.entry.handle
     }
 
+    /// Whether its errors can quote rows that this node must not store.
+    pub fn may_meet_regional_rows(&self) -> bool {
+        self.node.catalog.snapshot(self.info.database).is_some_and(|catalog| catalog.has_strict_tablespace())
+    }
+
     pub fn settings(&self) -> &Settings {
         &self.settings
     }

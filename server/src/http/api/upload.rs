@@ -91,7 +91,10 @@ pub(super) async fn store(
     let mut upload = request.login.uploads.lock(&id).await?;
     upload.input = None;
     let dir = request.api.backend()?.shared.role.config.data_dir.clone();
-    let key: Option<[u8; 32]> = storage::vfs::encrypts_temporary_files().then(encryption::random);
+    let is_member = request.api.backend()?.shared.role.config.cluster.is_some();
+    // In a cluster, the rows may be meant for a table that only other regions may store.
+    let key: Option<[u8; 32]> =
+        (is_member || storage::vfs::encrypts_temporary_files()).then(encryption::random);
     let written = request.api.listener()?.elsewhere.spawn(write(body, dir, key.map(Ctr::new)));
     let file = written.await.map_err(ApiError::internal)??;
     let input = Input::new(upload.name.clone(), file).map_err(ApiError::internal)?;

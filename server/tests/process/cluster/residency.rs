@@ -2,7 +2,7 @@
 
 use super::nodes::Nodes;
 use super::spread::{becomes, error, local_client};
-use crate::process::harness::value;
+use crate::process::harness::{Server, binary, comes, connect, value};
 use std::path::Path;
 use tokio_postgres::Client;
 
@@ -90,6 +90,77 @@ async fn the_sample_values_of_a_regional_table_are_stored_nowhere_else() {
         becomes(&nodes.client(restarted).await, "SELECT count(*) FROM pg_nodes WHERE gateway", 2).await;
         becomes(&local_client(&nodes, restarted).await, count, 1).await;
     }
+}
+
+#[tokio::test]
+async fn errors_and_conflicts_leave_no_value_of_a_regional_row_in_logs_or_the_history() {
+    let (nodes, other) = two_regions().await;
+    let client = local_client(&nodes, 1).await;
+    value(&client, "CREATE TABLE t (k text PRIMARY KEY, n int CHECK (n > 0)) TABLESPACE us").await;
+    let stored = value(&client, "INSERT INTO t VALUES (md5(random()::text), 1) RETURNING k").await;
+    for (statement, code) in [
+        ("INSERT INTO t TABLE t", "23505"),
+        ("UPDATE t SET n = 0", "23514"),
+        ("SELECT k::int FROM t", "22P02"),
+    ] {
+        let refusal = client.batch_execute(statement).await.unwrap_err();
+        assert!(format!("{refusal:?}").contains(&stored), "the client gets the value: {refusal:?}");
+        let is_logged = async || nodes.running.values().any(|node| node.log().contains(code)).then_some(());
+        comes("the line", is_logged).await;
+    }
+    assert!(nodes.running.values().all(|node| !node.log().contains(&stored)));
+
+    value(&client, "BEGIN ISOLATION LEVEL REPEATABLE READ; TABLE t").await;
+    value(&other, "UPDATE t SET n = 2").await;
+    assert_eq!(error(&client, "UPDATE t SET n = 3; COMMIT").await, "40001");
+    let keys = "SELECT count(key) FROM pg_conflicts WHERE relname ~ 't$' HAVING count(*) > 0";
+    becomes(&other, keys, 0).await;
+    assert!([1, 2].iter().all(|id| !has_text(&nodes.dir(*id), &stored)));
+}
+
+#[tokio::test]
+async fn only_a_standalone_node_spills_plain_rows() {
+    let rows = "SELECT n, repeat('spilled', 300) || n AS v FROM generate_series(1, 40000) n";
+    for (options, is_plain) in [(&[][..], true), (&["--rpc-addr", "127.0.0.1:0"][..], false)] {
+        let [data, spills] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        let mut command = std::process::Command::new(binary());
+        command.env("TMPDIR", spills.path());
+        let options = [&["--insecure", "--memory", "128MiB"][..], options].concat();
+        let server = Server::start_by(command, data.path(), &options);
+        let client = comes("a session", async || connect(&server.login()).await.ok()).await;
+        for cursor in [format!("NO SCROLL CURSOR FOR {rows} ORDER BY v"), format!("SCROLL CURSOR FOR {rows}")]
+        {
+            value(&client, &format!("BEGIN; DECLARE c {cursor}; MOVE 20000 IN c")).await;
+            // Any file contains the empty text.
+            assert!(has_text(spills.path(), ""), "{cursor}");
+            assert_eq!(has_text(spills.path(), "spilledspilled"), is_plain, "{cursor}");
+            value(&client, "FETCH c; ROLLBACK").await;
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_region_of_three_nodes_takes_new_storage_while_one_is_down() {
+    let mut nodes = Nodes::new(&["--insecure"]);
+    let region = |id: u64| if id <= 2 { "--locality=region=us" } else { "--locality=region=eu" };
+    (1..=5).for_each(|id| nodes.start_with(id, &[region(id)]));
+    nodes.have_voters(&[1, 2, 3, 4, 5]).await;
+    let client = nodes.client(1).await;
+    value(&client, "CREATE TABLESPACE eu WITH (regions = 'eu')").await;
+    value(&client, "CREATE TABLE old (v text) TABLESPACE eu").await;
+    let down = if nodes.leader().await == 5 { 4 } else { 5 };
+    nodes.kill(down);
+    for (table, statement) in [("old", "TRUNCATE old"), ("new", "CREATE TABLE new (v text) TABLESPACE eu")] {
+        value(&client, statement).await;
+        let stored =
+            value(&client, &format!("INSERT INTO {table} VALUES (md5(random()::text)) RETURNING v")).await;
+        let holders = Vec::from_iter((1..=5).filter(|id| has_text(&nodes.dir(*id), &stored)));
+        assert_eq!(holders, [3, 9 - down], "{statement}");
+    }
+    nodes.start_with(down, &[region(down)]);
+    let whole = "SELECT bool_and(state = 'ok' AND voters::text = '{3,4,5}') FROM pg_ranges
+        WHERE tables::text[] && '{old,new}'";
+    becomes(&client, whole, "t").await;
 }
 
 #[tokio::test]

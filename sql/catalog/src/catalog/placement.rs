@@ -55,6 +55,11 @@ impl CatalogSnapshot {
             .any(|it| self.tablespace_policy(self.tablespace_of(it)).is_strict)
     }
 
+    /// Whether any table of the cluster can have such rows.
+    pub fn has_strict_tablespace(&self) -> bool {
+        self.tablespaces.values().any(|oid| self.tablespace_policy(*oid).is_strict)
+    }
+
     fn is_placed(&self, table: &TableDescriptor) -> bool {
         let has_rows = match table.partitioned {
             Some(_) => self.is_unmigrated(table),

@@ -1,4 +1,4 @@
-//! Encrypts the spill files of a node whose data is encrypted. Each has a key of its own, which is only in memory.
+//! Encrypts the spill files of a node whose data is encrypted, or that is in a cluster. Each has a key of its own, which is only in memory.
 
 use super::page_file;
 use bytes::Bytes;
@@ -12,11 +12,23 @@ use parking_lot::Mutex;
 use std::io::{self, Write};
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use storage::vfs::encrypts_temporary_files;
+
+static IS_DEMANDED: AtomicBool = AtomicBool::new(false);
+
+/// Has this process encrypt its spills even without a master key. It must precede the first `Engine`.
+pub fn encrypt_spills() {
+    IS_DEMANDED.store(true, Relaxed);
+}
+
+pub(super) fn encrypts_spills() -> bool {
+    IS_DEMANDED.load(Relaxed) || encrypts_temporary_files()
+}
 
 /// Returns a manager that encrypts the files of `plain`, if the node needs that.
 pub(super) fn encrypting(plain: DiskManagerBuilder) -> DfResult<DiskManagerBuilder> {
-    if !encrypts_temporary_files() {
+    if !encrypts_spills() {
         return Ok(plain);
     }
     Ok(DiskManager::builder().with_temp_file_factory(Arc::new(Factory(Arc::new(plain.build()?)))))

@@ -1,5 +1,6 @@
 //! A temporary file whose pages are appended once and read in any order.
 
+use super::encrypted_spill::encrypts_spills;
 use super::error::{from_df, of_file};
 use datafusion::execution::disk_manager::DiskManager;
 use datafusion::execution::spill_file::{SpillFile, SpillWriter};
@@ -9,7 +10,6 @@ use sql_types::{Result, SqlError};
 use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::sync::Arc;
-use storage::vfs::encrypts_temporary_files;
 
 /// `encrypted_spill` leaves a file with this description alone. A page file is read by its path, and so encrypts itself.
 pub(super) const DESCRIPTION: &str = "storing rows";
@@ -34,7 +34,7 @@ impl PageFile {
         let file = disk.create_tmp_file(DESCRIPTION).map_err(from_df)?;
         let path = file.path().ok_or_else(|| SqlError::internal("a temporary file without a path"))?;
         let reader = File::open(path).map_err(|error| of_file(&error))?;
-        let cipher = encrypts_temporary_files().then(|| Box::new(Ctr::ephemeral()));
+        let cipher = encrypts_spills().then(|| Box::new(Ctr::ephemeral()));
         Ok(PageFile { reader, writer: Mutex::new(file.open_writer().map_err(from_df)?), file, cipher })
     }
 
