@@ -130,6 +130,7 @@ async fn the_last_superuser_stays_and_an_offline_command_brings_back_the_first()
     let server = Server::start(dir.path(), &["--password", "first"]);
     assert!(reset().unwrap_err().contains("the node must be stopped"));
     let first = connect(server.login().password("first")).await.unwrap();
+    value(&first, "CREATE USER without_password SUPERUSER").await;
     for option in ["NOLOGIN", "NOSUPERUSER", "VALID UNTIL '2001-01-01'"] {
         let refused = first.batch_execute(&format!("ALTER ROLE postgres {option}")).await.unwrap_err();
         assert_eq!(code(&refused), "55000");
@@ -145,6 +146,7 @@ async fn the_last_superuser_stays_and_an_offline_command_brings_back_the_first()
     let (concurrent, _) = tokio::join!(first.batch_execute("ALTER ROLE ann NOLOGIN"), commit);
     assert_eq!(code(&concurrent.unwrap_err()), "55000");
     assert_eq!(code(&first.batch_execute("DROP ROLE ann").await.unwrap_err()), "55000");
+    assert_eq!(code(&first.batch_execute("ALTER ROLE ann PASSWORD NULL").await.unwrap_err()), "55000");
     value(&ann, "ALTER ROLE postgres NOSUPERUSER").await;
     server.stop();
 
