@@ -31,6 +31,14 @@ impl From<NetError> for Rejection {
     }
 }
 
+fn keyless(joining: &Profile) -> Rejection {
+    tracing::warn!(address = ?joining.address, "a node without a master key may not join");
+    Rejection::Never(
+        "the cluster is encrypted: give this node --encryption-key-file or --encryption-key-command, and the newest binary of its nodes"
+            .to_owned(),
+    )
+}
+
 impl Net {
     pub(super) async fn handle_request(&self, mut link: Link, caller: &Caller) -> Result<(), NetError> {
         let request = within(HANDSHAKE_TIMEOUT, wire::read::<Request>(&mut link)).await?;
@@ -41,6 +49,12 @@ impl Net {
             (Request::Announce { .. }, _)
             | (Request::OfMember(_) | Request::ResetAccess { .. } | Request::Reload, Caller::Guest { .. }) => {
                 Err(Rejection::WrongNode)
+            }
+            // A leader of the previous release would admit it.
+            (Request::Join { profile, .. }, Caller::Guest { .. })
+                if self.profile.is_encrypted && !profile.is_encrypted =>
+            {
+                Err(keyless(profile))
             }
             // It has been passed on once.
             (_, Caller::Node { .. }) => self.decide(request).await,
@@ -123,18 +137,18 @@ impl Net {
     /// A node without a master key would store the rows of an encrypted cluster as plaintext. Those that are members already may
     /// restart without one, because a cluster gets encrypted one node after the other.
     fn check_encryption(&self, leader: &Leader, joining: &Profile) -> Result<(), Rejection> {
-        // During a rolling upgrade, the request may have come through a node that drops the field.
-        let is_keyless = !joining.is_encrypted && leader.members().format() >= Format::CURRENT;
         let mut encrypted = leader.members().encrypted();
         encrypted.retain(|member| member.profile.address != joining.address);
-        if is_keyless && (self.profile.is_encrypted || !encrypted.is_empty()) {
-            tracing::warn!(address = ?joining.address, "a node without a master key may not join");
-            return Err(Rejection::Never(
-                "the cluster is encrypted: give this node --encryption-key-file or --encryption-key-command"
-                    .to_owned(),
+        if joining.is_encrypted || !self.profile.is_encrypted && encrypted.is_empty() {
+            return Ok(());
+        }
+        // During a rolling upgrade, the request may have come through a node that drops the field. The next address may do better.
+        if leader.members().format() < Format::CURRENT {
+            return Err(later(
+                "the cluster is encrypted and is being upgraded: this node needs a master key, the new binary, and an upgraded node in --join",
             ));
         }
-        Ok(())
+        Err(keyless(joining))
     }
 
     /// At the address of a node that joins there must be one that is in no cluster yet.

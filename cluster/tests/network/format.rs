@@ -80,6 +80,18 @@ fn a_new_cluster_takes_no_old_node_and_no_cluster_takes_an_older_one() {
     }
 }
 
+#[test]
+fn an_encrypted_cluster_of_the_previous_format_takes_only_nodes_with_a_key() {
+    let [mut founder, mut joining] = [(); 2].map(|()| Machine::at(Proxy::start()));
+    founder.is_encrypted = true;
+    founder.start(OLD, None).unwrap();
+    let rejected = joining.start(NEW, Some(founder.address())).unwrap_err();
+    assert!(rejected.to_string().contains("the cluster is encrypted"), "{rejected}");
+    joining.is_encrypted = true;
+    joining.start(NEW, Some(founder.address())).unwrap();
+    assert_eq!(founder.node().format(), Format::PREVIOUS);
+}
+
 /// Sends a hello without a format, and returns the answer.
 fn greet(machine: &Machine, hello: &Value) -> Vec<u8> {
     let mut socket = TcpStream::connect(machine.address()).unwrap();

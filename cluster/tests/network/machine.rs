@@ -33,6 +33,8 @@ pub(crate) const NEW: Version = ("3.0", Format::CURRENT);
 pub(crate) struct Machine {
     pub(crate) proxy: Arc<Proxy>,
     pub(crate) disk: SimVfs,
+    /// What it announces at its next start.
+    pub(crate) is_encrypted: bool,
     engine: Arc<AnyEngine>,
     dir: TempDir,
     running: Option<(Arc<Node>, Arc<Net>)>,
@@ -93,7 +95,7 @@ pub(crate) fn write(leader: &Leader) -> Result<(), cluster::ProposeError> {
 impl Machine {
     pub(crate) fn at(proxy: Arc<Proxy>) -> Machine {
         let (disk, engine) = (SimVfs::new(1), Arc::new(MemEngine::new().into()));
-        Machine { proxy, disk, engine, dir: tempfile::tempdir().unwrap(), running: None }
+        Machine { proxy, disk, is_encrypted: false, engine, dir: tempfile::tempdir().unwrap(), running: None }
     }
 
     pub(crate) fn start(&mut self, (version, format): Version, join: Option<String>) -> std::io::Result<()> {
@@ -107,6 +109,7 @@ impl Machine {
                 address: self.address(),
                 version: version.to_owned(),
                 knows,
+                is_encrypted: self.is_encrypted,
                 ..Profile::default()
             },
             join: join.iter().flat_map(|list| list.split(',')).map(str::to_owned).collect(),
