@@ -1,6 +1,8 @@
-//! A migration that is killed continues at the next start.
+//! A migration that is killed continues at the next start. One that meets a full disk continues when there is room.
 
 use super::harness::{Server, binary, start_words};
+#[cfg(target_os = "linux")]
+use super::harness::{code, comes, value};
 use crate::older::{partitions, sagas, stale_indexes, unpack};
 use std::io::{BufRead, BufReader};
 use std::path::Path;
@@ -80,5 +82,80 @@ async fn kills_while_rows_move_to_their_partitions_lose_and_duplicate_nothing() 
     assert!(begun.iter().any(|step| step.contains("public.wide")), "{begun:#?}");
     let server = Server::start(&data, &["--insecure"]);
     partitions::is_migrated(&server.client().await).await;
+    server.stop();
+}
+
+/// Opens `dir/data` on a disk that is full, first without and then with room for the reserve. Runs `meanwhile`, and makes room.
+/// Returns when the running server has done all steps in the database `postgres` that have met the full disk.
+#[cfg(target_os = "linux")]
+async fn migrated_after_a_full_disk(dir: &Path, meanwhile: impl AsyncFnOnce(&Client)) -> Server {
+    let dir = dir.canonicalize().unwrap();
+    let (data, shim) = (dir.join("data"), dir.join("shim.so"));
+    let source = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/disk/shim.c");
+    let mut compiler = Command::new("cc");
+    assert!(compiler.args(["-shared", "-fPIC", "-w", source, "-o"]).arg(&shim).status().unwrap().success());
+    let command = || {
+        let mut command = Command::new(binary());
+        command.env("LD_PRELOAD", &shim).env("DISK_DIR", &data);
+        command
+    };
+
+    let [full, low] = ["full", "low"].map(|fault| data.with_extension(fault));
+    std::fs::write(&full, "").unwrap();
+    let refused =
+        command().args(start_words(&[])).args(["--insecure", "--data-dir"]).arg(&data).output().unwrap();
+    let complaint = String::from_utf8_lossy(&refused.stderr).to_lowercase();
+    assert!(!refused.status.success() && complaint.contains("no space left on device"), "{complaint}");
+
+    std::fs::rename(&full, &low).unwrap();
+    let server = Server::start_by(command(), &data, &["--insecure"]);
+    let steps = |event: &str, reason: &str| {
+        let log = server.log();
+        let lines = log.lines().filter(|line| line.contains(event) && line.contains(reason));
+        let steps =
+            lines.filter_map(|line| line.split_once("database=\"postgres\" step=\"")?.1.split_once('"'));
+        Vec::from_iter(steps.map(|(step, _)| step.to_owned()))
+    };
+    let waiting = || steps("a step of the migration waits", "No space left");
+    comes("a step that waits", async || waiting().pop()).await;
+    meanwhile(&server.client().await).await;
+
+    std::fs::remove_file(&low).unwrap();
+    let is_done = async || {
+        let done =
+            [steps("a step of the migration is done", ""), steps("a step of the migration has failed", "")]
+                .concat();
+        let is_idle = steps("a step of the migration begins", "").iter().all(|step| done.contains(step));
+        is_idle.then_some(())
+    };
+    comes("the end of the steps", is_done).await;
+    let client = server.client().await;
+    comes("a write", async || client.batch_execute("create table room (); drop table room").await.ok()).await;
+    server
+}
+
+#[cfg(target_os = "linux")]
+#[tokio::test(flavor = "multi_thread")]
+async fn rows_move_to_their_partitions_when_a_full_disk_has_room_again() {
+    let dir = partitions::unpacked();
+    let server = migrated_after_a_full_disk(dir.path(), async |client| {
+        assert_eq!(code(&client.batch_execute("table reading_24").await.unwrap_err()), "55000");
+    })
+    .await;
+    partitions::is_migrated(&server.client().await).await;
+    server.stop();
+}
+
+#[cfg(target_os = "linux")]
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stale_index_is_not_read_on_a_full_disk_and_is_rebuilt_when_there_is_room() {
+    let dir = tempfile::tempdir().unwrap();
+    unpack("stale_indexes/fixture", dir.path());
+    let server = migrated_after_a_full_disk(dir.path(), async |client| {
+        let by_letters = r"set enable_seqscan = off; select id from town where regexp_replace(name, '\W', '', 'g') = 'Umeå'";
+        assert_eq!(value(client, by_letters).await, "1");
+    })
+    .await;
+    stale_indexes::assert_migrated(&server.client().await).await;
     server.stop();
 }

@@ -12,13 +12,16 @@ use sql_syntax::Isolation;
 use sql_types::{Oid, Result, SqlState};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use txn::TxnOptions;
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+/// The pause after a step has met a full disk, in multiples of its duration: each attempt may block its table and fill the disk again.
+const FULL_DISK_PAUSE_FACTOR: u32 = 10;
 /// This is short, because sessions queue behind a step while it waits for a lock.
 const LOCK_TIMEOUT: &str = "200ms";
-const TRANSIENT_ERRORS: [SqlState; 4] = [
+const TRANSIENT_ERRORS: [SqlState; 5] = [
+    SqlState::DISK_FULL,
     SqlState::LOCK_NOT_AVAILABLE,
     SqlState::OBJECT_IN_USE,
     SqlState::SERIALIZATION_FAILURE,
@@ -69,12 +72,21 @@ struct Migration {
     failed: HashSet<(Oid, Step)>,
     /// The steps that were blocked in the last round, each with the reason that the log has.
     blocked: HashMap<(Oid, Step), String>,
+    /// The time from the last round to the next.
+    pause: Duration,
 }
 
 impl Migration {
     fn new(databases: Option<Vec<Oid>>, sessions: Arc<Sessions>) -> Migration {
         let (failed, blocked) = Default::default();
-        Migration { databases, definitions: Definitions::Current, sessions, failed, blocked }
+        Migration {
+            databases,
+            definitions: Definitions::Current,
+            sessions,
+            failed,
+            blocked,
+            pause: RETRY_INTERVAL,
+        }
     }
 
     /// Runs the first round, and leaves the others to a task.
@@ -87,7 +99,7 @@ impl Migration {
             let (stops, node) = (node.stops(), Arc::downgrade(&node));
             let retries = async move {
                 loop {
-                    tokio::time::sleep(RETRY_INTERVAL).await;
+                    tokio::time::sleep(self.pause).await;
                     let Some(node) = node.upgrade() else { return };
                     let is_last = self.has_no_old_writer(&node);
                     if (is_last || !self.blocked.is_empty()) && self.round(&node, is_last).await {
@@ -114,6 +126,7 @@ impl Migration {
     /// Attempts each pending step once. Returns whether the migration is over.
     async fn round(&mut self, node: &Arc<SqlNode>, is_last: bool) -> bool {
         let was_blocked = std::mem::take(&mut self.blocked);
+        self.pause = RETRY_INTERVAL;
         let mut databases = self
             .databases
             .clone()
@@ -151,9 +164,13 @@ impl Migration {
         if last_reason.is_none() {
             tracing::info!(database, step, "a step of the migration begins");
         }
+        let began = Instant::now();
         match self.commit(node, key).await {
             Ok(()) => tracing::info!(database, step, "a step of the migration is done"),
             Err(error) if TRANSIENT_ERRORS.contains(&error.code()) => {
+                if error.code() == SqlState::DISK_FULL {
+                    self.pause += began.elapsed() * FULL_DISK_PAUSE_FACTOR;
+                }
                 let reason = error.to_string();
                 if last_reason != Some(&reason) {
                     tracing::warn!(database, step, reason, "a step of the migration waits");

@@ -10,11 +10,12 @@
 //! | `partitions` | A partitioned table holds the rows of its partitions. | d27c04f | Statements on the table fail with 55000. |
 //! | `definitions` | A stored expression or query lacks bindings, or has an ambiguous call. | a1e1434e | Its names are looked up at each use, and block no DROP. |
 //! | `sagas` | Sagas have no descriptors, and other roles have privileges on their tables. | 0b71ab0 | Sagas pause, and their statements fail with 55000. |
+//! | `sagas` | `pg_sagas.error` includes the steps that are over. | a1e1434e | A repaired saga shows its old error. |
 //! | this one | The extension `documents` has version 1.0. | 6a8c1f2f | It lacks the newer functions. |
 //! | `indexes` | An index lacks entries, or has entries by other rules. | a1e1434e | One with wrong entries is invalid. If it is unique, it rejects new ones. |
 //!
 //! A step that needs the locks of a prepared transaction must not keep sessions out, because only a session can end that transaction.
-//! It is retried in the background. A step that fails, for example on a full disk, is retried at the next start.
+//! It is retried in the background, and so is a step that meets a full disk. One that fails otherwise is retried at the next start.
 //!
 //! a1e1434e can read everything that these steps write, so they need not wait for the end of a rolling upgrade. Its nodes may write old
 //! forms until then, so the migration looks once more when the cluster's format has risen.
@@ -46,6 +47,8 @@ pub enum Step {
     /// Binds the stored texts of an object.
     Definition(Oid),
     Sagas,
+    /// Replaces the view behind `pg_sagas`.
+    SagasView,
     /// Updates a built-in extension.
     Extension(Oid),
     /// Records which older indexes need no rebuild.
@@ -69,6 +72,7 @@ pub fn pending(catalog: &CatalogSnapshot, definitions: Definitions) -> Vec<Step>
         steps.extend(old.map(|object| Step::Definition(object.oid())));
     }
     steps.extend(catalog.has_unmigrated_sagas().then_some(Step::Sagas));
+    steps.extend(sagas::has_old_view(catalog).then_some(Step::SagasView));
     steps.extend(catalog.extensions().filter(|it| is_old_extension(it)).map(|it| Step::Extension(it.oid)));
     let (intact, old) = indexes::unmigrated(catalog);
     steps.extend((!intact.is_empty()).then_some(Step::IntactIndexes));
@@ -96,6 +100,7 @@ impl Step {
             Step::Partitions(table) => format!("move the rows of {} to its partitions", name(table)),
             Step::Definition(object) => format!("bind the names in {}", name(object)),
             Step::Sagas => "convert the tables in pg_saga".to_owned(),
+            Step::SagasView => "update the view pg_sagas".to_owned(),
             Step::Extension(_) => "update the extension documents".to_owned(),
             Step::IntactIndexes => "record the indexes that need no rebuild".to_owned(),
             Step::Index(index) => format!("rebuild the index {}", name(index)),
@@ -117,6 +122,7 @@ impl Step {
                     }
                 }
                 Step::Sagas => sagas::migrate(&mut cx.with_info(&server)).await,
+                Step::SagasView => sagas::replace_view(&mut cx.with_info(&server)).await,
                 Step::Extension(oid) => match catalog.get(oid).map(|it| &**it) {
                     Some(Descriptor::Extension(old)) => {
                         extension::update(old, None, &mut cx.with_info(&server)).await
