@@ -51,7 +51,14 @@ class Retention(Case):
 
     @long
     def test_only_a_full_majority_costs_a_slot_and_only_the_one_that_lags(self):
-        cluster = Cluster(3)
+        self.lose_the_majority(is_second_dead=False)
+
+    @long
+    def test_a_dead_voter_has_no_room(self):
+        self.lose_the_majority(is_second_dead=True)
+
+    def lose_the_majority(self, *, is_second_dead: bool) -> None:
+        cluster = Cluster(3, "--replace-after=2s")
         switches = {node: self.low_disk_switch(node) for node in cluster.nodes}
         leader = self.enterContext(cluster).leader()
         db = leader.admin
@@ -71,8 +78,11 @@ class Retention(Case):
             db.sql("SELECT pg_drop_replication_slot('marker')")
             eventually("a round", lambda: 'slot="marker"' not in leader.get("/metrics"))
         self.assertEqual(db.value(STATUS), ["reserved", "reserved"])
-        switches[second].touch()
-        self.await_full_disk(db, second)
+        if is_second_dead:
+            second.kill()
+        else:
+            switches[second].touch()
+            self.await_full_disk(db, second)
         db.until(STATUS, ["lost", "reserved"])
 
     @long
