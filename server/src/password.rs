@@ -63,7 +63,14 @@ pub(crate) async fn ensure(
 fn is_needed(node: &SqlNode) -> sql::Result<bool> {
     let catalog = any_catalog(node)?;
     let is_superuser = |role: &RoleDescriptor| role.superuser && role.login;
-    let has_password = |object: &Arc<Descriptor>| matches!(&**object, Descriptor::Role(role) if is_superuser(role) && role.verifier.is_some());
+    // The guard for the last superuser lets another one expire, because it relies on this. The first one's password is never replaced.
+    let counts = |role: &RoleDescriptor| {
+        role.oid == Oid::BOOTSTRAP_ROLE || role.valid_until.is_none_or(|until| sql::types::now() < until)
+    };
+    let has_password = |object: &Arc<Descriptor>| match &**object {
+        Descriptor::Role(role) => is_superuser(role) && role.verifier.is_some() && counts(role),
+        _ => false,
+    };
     Ok(catalog.role_by_oid(Oid::BOOTSTRAP_ROLE).is_some_and(is_superuser)
         && !catalog.objects().any(has_password))
 }

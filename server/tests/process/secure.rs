@@ -164,6 +164,17 @@ async fn the_last_superuser_stays_and_an_offline_command_brings_back_the_first()
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_start_gives_the_first_superuser_a_password_if_all_others_have_expired() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path(), &["--password", "first"]);
+    let first = connect(server.login().password("first")).await.unwrap();
+    first.batch_execute("CREATE USER ann SUPERUSER PASSWORD 'ann' VALID UNTIL '2001-01-01'").await.unwrap();
+    first.batch_execute("ALTER ROLE postgres PASSWORD NULL").await.unwrap();
+    server.stop();
+    stored_password(&Server::start(dir.path(), &[]), dir.path()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_start_and_a_reset_need_no_database_postgres() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path(), &["--password", "first"]);
