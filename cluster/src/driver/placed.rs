@@ -122,6 +122,9 @@ impl<W> Driver<W> {
             self.look_after_leads(now);
             self.fetch_next(now);
         } else {
+            if self.doubts_connectivity() {
+                self.look_after_assignments(now);
+            }
             self.presume_replicas();
         }
     }

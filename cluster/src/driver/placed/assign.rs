@@ -399,11 +399,14 @@ impl<W> Driver<W> {
         }
     }
 
+    pub(super) fn is_stalled(&self, node: NodeId) -> bool {
+        self.placed.assignments.stalled.contains(&node)
+    }
+
     pub(super) fn reluctance(&self, node: NodeId) -> u8 {
-        let is_stalled = self.placed.assignments.stalled.contains(&node);
         self.unwillingness(node)
             + u8::from(self.has_full_disk(node))
-            + STALLED_RELUCTANCE * u8::from(is_stalled)
+            + STALLED_RELUCTANCE * u8::from(self.is_stalled(node))
     }
 
     /// `None`: no voter is left to try, or too few are live.
@@ -560,7 +563,7 @@ impl<W> Driver<W> {
             .is_some_and(|it| it.voters().contains(&node) && it.frozen_for().is_none());
         let is_fit = is_voter
             && self.placed.assignments.live.contains(&node)
-            && !self.placed.assignments.stalled.contains(&node)
+            && !self.is_stalled(node)
             && self.shared.progress.gate(range).is_none();
         let it = self.placed.assignments.ranges.get_mut(&range);
         let Some(it) = it.filter(|it| is_fit && it.phase == Phase::Served && !it.assignee.is_gateway) else {

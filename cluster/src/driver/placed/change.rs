@@ -93,7 +93,7 @@ impl<W> Driver<W> {
         if is_gateway {
             return Err(ProposeError::CannotDelegate);
         }
-        staying.retain(|voter| *voter == self.node || self.is_live(*voter));
+        staying.retain(|voter| *voter == self.node || self.is_live(*voter) && !self.is_stalled(*voter));
         // The choice is the same in every round, so it must not fall on a node that cannot campaign for lack of disk space.
         let least = staying.iter().map(|voter| self.reluctance(*voter)).min();
         staying.retain(|voter| Some(self.reluctance(*voter)) == least);

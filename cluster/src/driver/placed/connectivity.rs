@@ -1,11 +1,12 @@
-//! A meta leader that is cut off from the majority of a placed range hands over to a voter that is not.
+//! A meta leader that is cut off from the majority of a range hands over to a voter that is not. A node whose disk hangs or is full
+//! acknowledges heartbeats, and so upholds the lease, but it counts for no majority here.
 //!
 //! Only the meta leader exchanges heartbeats with all nodes, so it cannot tell a dead node from a broken link. While it lacks some
 //! range's majority, its surveys therefore ask the voters of the meta group to probe all members. It hands over to one that has been
 //! connected to the majorities of more ranges for [`BETTER_CONNECTED_FOR`].
 //!
-//! The leader probes too, and counts for itself every node that answers either a heartbeat or a probe. So a successor counts more
-//! ranges than the leader before it, and never hands the lease back while the links stay as they are.
+//! The leader probes too, and counts for itself every node that answers a probe, or a heartbeat without trouble. So a successor counts
+//! more ranges than the leader before it, and never hands the lease back while the links stay as they are.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -16,6 +17,7 @@ use crate::limits::BETTER_CONNECTED_FOR;
 use crate::liveness::Quorum;
 use crate::proto::placement::envelope::Kind;
 use crate::proto::placement::{Envelope, Probe, Survey};
+use crate::transport::Trouble;
 
 /// What the meta leader has learnt from probes, since it has lacked some majority.
 #[derive(Default)]
@@ -27,11 +29,33 @@ pub(super) struct Connectivity {
 }
 
 impl<W> Driver<W> {
+    /// Whether a cluster without placed ranges needs surveys, to begin or to end its probes.
+    pub(super) fn doubts_connectivity(&self) -> bool {
+        if self.lease().is_none() {
+            return false;
+        }
+        let (quorum, is_heard) = (self.quorum(), |node: NodeId| node == self.node || self.is_live(node));
+        let works = |node: NodeId| is_heard(node) && !self.takes_no_entries(node);
+        self.placed.assignments.connectivity.is_some()
+            || !quorum.0.iter().flatten().all(|node| is_heard(*node)) && !quorum.is_met(works)
+    }
+
+    fn takes_no_entries(&self, node: NodeId) -> bool {
+        node != self.node
+            && matches!(self.shared.liveness.trouble(node), Some(Trouble::Busy | Trouble::DiskFull))
+    }
+
+    /// This node, and the live ones that take entries.
+    fn working_nodes(&self) -> BTreeSet<NodeId> {
+        let live = self.placed.assignments.live.iter().copied();
+        live.filter(|node| !self.takes_no_entries(*node)).collect()
+    }
+
     /// At the meta leader, before a survey: returns the nodes that are to probe.
     pub(super) fn choose_probers(&mut self) -> Vec<NodeId> {
         let live = &self.placed.assignments.live;
         let is_missed = self.shared.members.present().iter().any(|member| !live.contains(&member.id))
-            && self.ranges_without_majority(live) > 0;
+            && self.missing_majorities(self.working_nodes()) > (false, 0);
         if !is_missed || self.injected == Some(InjectedBug::LeaderKeepsUnreachedRanges) {
             self.placed.assignments.connectivity = None;
             return vec![];
@@ -71,12 +95,13 @@ impl<W> Driver<W> {
 
     /// At the meta leader: a node has answered a survey.
     pub(super) fn on_connected(&mut self, from: NodeId, connected: BTreeSet<NodeId>) {
-        let assignments = &self.placed.assignments;
-        let Some(known) = &assignments.connectivity else { return };
+        let Some(known) = &self.placed.assignments.connectivity else { return };
+        let mut own = self.working_nodes();
+        own.extend(known.own.iter().chain([&from]));
+        let missing @ (lacks_quorum, _) = self.missing_majorities(connected.clone());
         let is_better = self.successors().any(|node| node == from)
-            && self.quorum().is_met(|node| connected.contains(&node))
-            && self.ranges_without_majority(&connected)
-                < self.ranges_without_majority(&(&assignments.live | &known.own));
+            && !lacks_quorum
+            && missing < self.missing_majorities(own);
         let Some(known) = &mut self.placed.assignments.connectivity else { return };
         if from == self.node {
             known.own = connected;
@@ -97,11 +122,14 @@ impl<W> Driver<W> {
         self.hand_over_to(Some(from));
     }
 
-    /// Counts the placed ranges that could not commit on these nodes alone.
-    fn ranges_without_majority(&self, nodes: &BTreeSet<NodeId>) -> usize {
+    /// Whether the global ranges could not commit on these nodes alone, and how many placed ranges could not. A node whose log is full
+    /// answers probes all the same.
+    fn missing_majorities(&self, mut nodes: BTreeSet<NodeId>) -> (bool, usize) {
+        nodes.retain(|node| self.shared.liveness.trouble(*node) != Some(Trouble::DiskFull));
+        let is_met = |quorum: &Quorum| quorum.is_met(|node| nodes.contains(&node));
         let table = self.shared.ranges.table();
         let placed = table.by_id.values().filter(|range| range.is_placed());
         let quorums = placed.map(|range| Quorum([range.voters(), range.former_voters()]));
-        quorums.filter(|quorum| !quorum.is_met(|node| nodes.contains(&node))).count()
+        (!is_met(&self.quorum()), quorums.filter(|quorum| !is_met(quorum)).count())
     }
 }
