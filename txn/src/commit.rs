@@ -116,9 +116,16 @@ async fn commit_writes(txn: &mut Transaction, bytes: usize) -> Result<Commit> {
     if db.ranges().has_placed() && !txn.keeps_locks {
         work.pin = txn.take_pin().map(Arc::new);
     }
-    let ts = match commit_locally(&db, work, txn.tag()).await? {
-        Attempt::Committed(ts) => ts,
-        Attempt::NeedsCoordinator(work) => distributed::commit::commit(txn, work).await?,
+    let (owner, watched) = (txn.id, work.keys.first().filter(|_| db.ranges().has_placed()).cloned());
+    let commit = pin!(async {
+        match commit_locally(&db, work, txn.tag()).await? {
+            Attempt::Committed(ts) => Ok(ts),
+            Attempt::NeedsCoordinator(work) => distributed::commit::commit(txn, work).await,
+        }
+    });
+    let ts = match watched {
+        Some(key) => db.watch_commit(owner, key, commit).await?,
+        None => commit.await?,
     };
     Ok(Commit { ts: Some(ts) })
 }

@@ -15,12 +15,14 @@ use txn_keys::cursor::Cursor;
 
 use crate::backend::Backend;
 use crate::change_log::{Registered, ShardRequests};
+use crate::distributed::reads::Closing;
 use crate::distributed::{Peers, Role, RoutedBackend, get, resumption};
 use crate::gc::{BtreeGc, History, SpanPins};
 use crate::injected::Bug;
 use crate::large;
 use crate::lock::TxnId;
 use crate::metrics::TxnMetrics;
+use crate::outage::StuckCommits;
 use crate::parallel_commit::{self, Resolver};
 use crate::participant::cache::Newest;
 use crate::participant::changes::{Changes, Stamp};
@@ -55,6 +57,7 @@ pub struct TxnDb {
     /// Each lies below the timestamp of an unfinished `Ingest`.
     pub(crate) ingests: Pins,
     pub(crate) span_pins: SpanPins,
+    pub(crate) stuck_commits: StuckCommits,
     pub(crate) gc: Mutex<History>,
     pub(crate) btree_gc: BtreeGc,
     next_txn: AtomicU64,
@@ -122,6 +125,7 @@ impl TxnDb {
             pins: Pins::default(),
             ingests: Pins::default(),
             span_pins: SpanPins::default(),
+            stuck_commits: StuckCommits::default(),
             gc: Mutex::default(),
             btree_gc: BtreeGc::default(),
             resolver: Resolver::default(),
@@ -269,15 +273,16 @@ impl TxnDb {
         ts: Ts,
         own: Option<&Arc<CommitSlot>>,
     ) -> Result<()> {
-        let (others, mut since) = (if own.is_some() { ts.prev() } else { ts }, None);
+        let (others, mut closing) = (if own.is_some() { ts.prev() } else { ts }, Closing::default());
+        let span = || span_of(&Key::copy_from_slice(key));
         loop {
             let generation = self.peers.generation();
             match self.participant.close_ts_for_key(hash, key, ts) {
                 Some(commit) if own.is_none_or(|own| !Arc::ptr_eq(&commit, own)) => {
                     self.await_commit(&commit, ts, &|held| held == key).await?;
                 }
-                _ if !self.is_closed(key, others) => {
-                    self.close_remote(&span_of(&Key::copy_from_slice(key)), others, &mut since).await?
+                _ if !self.is_closed(key, others) && !closing.covers(self, &span(), others) => {
+                    self.close_remote(&span(), others, &mut closing).await?
                 }
                 _ if !self.is_rerouted_since(generation) => return Ok(()),
                 _ => {}
@@ -288,16 +293,16 @@ impl TxnDb {
     /// The same for a span.
     pub(crate) async fn close_span(&self, span: &Span, ts: Ts, own: Option<&Arc<CommitSlot>>) -> Result<()> {
         let (coverage, others) = (txn_keys::coverage(span), if own.is_some() { ts.prev() } else { ts });
-        let mut since = None;
+        let mut closing = Closing::default();
         loop {
             let generation = self.peers.generation();
             let mut commits = self.participant.close_ts_for_span(span, coverage, ts);
             commits.retain(|commit| own.is_none_or(|own| !Arc::ptr_eq(commit, own)));
             if commits.is_empty() {
-                match self.is_span_closed(span, others) {
+                match self.is_span_closed(span, others) || closing.covers(self, span, others) {
                     true if !self.is_rerouted_since(generation) => return Ok(()),
                     true => {}
-                    false => self.close_remote(span, others, &mut since).await?,
+                    false => self.close_remote(span, others, &mut closing).await?,
                 }
             }
             for commit in commits {

@@ -118,12 +118,13 @@ impl TxnDb {
         !matches!(self.peers.role, Role::Alone)
     }
 
-    /// Whether a commit that was sent may outlast a failover: a placed range is unavailable, or the meta leader knows of a full disk.
-    pub fn may_hold_up_commits(&self) -> bool {
+    /// Whether the commit of the session with this number may outlast a failover: it needs an unavailable range, or the meta leader
+    /// knows of a full disk.
+    pub fn may_hold_up_commit(&self, session: u64) -> bool {
         let knows_full_disk = |leader: &cluster::Leader| {
             leader.has_full_disk() || leader.followers().values().any(|it| it.is_live && it.has_full_disk)
         };
-        !self.unavailable_ranges().is_empty() || self.backend.leader().is_some_and(knows_full_disk)
+        self.has_stuck_commit(session) || self.backend.leader().is_some_and(knows_full_disk)
     }
 }
 

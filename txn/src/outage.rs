@@ -2,13 +2,15 @@
 //!
 //! A write that was sent to an unavailable range has no outcome until the range returns, so its commit keeps the latches of those
 //! keys. It gives up all its other keys (`parallel_commit::abort`). Whoever waits for a latch in an unavailable range fails with
-//! `Unavailable`, and so lets go of what it holds itself.
+//! `Unavailable`, and so lets go of what it holds itself. So does whoever waits for a table lock of such a commit (`stuck`).
 //!
 //! The meta leader finds out which ranges are unavailable, and recalls them (`distributed::transfer`). Gateways learn of them with
 //! their renewals.
 //!
 //! Garbage collection goes on outside the keys that wait for such a range (`gc::exempt`), and so do the change streams of the
 //! databases that have not written to it (`change_log::registry`).
+
+mod stuck;
 
 use std::collections::BTreeSet;
 use std::pin::pin;
@@ -25,6 +27,7 @@ use txn_keys::{index_prefix, prefix_end};
 use crate::large::Unresolved;
 use crate::participant::inflight::CommitSlot;
 use crate::{Error, Key, Result, TxnDb};
+pub(crate) use stuck::StuckCommits;
 
 /// Work that waits for an unavailable range looks at it this often.
 pub(crate) const OUTAGE_POLL: Duration = Duration::from_millis(20);

@@ -6,7 +6,8 @@
 //!
 //! Rows are read from this node's replica, or from any if it has none. The leader of another range first *closes* the timestamp for a whole index: it
 //! waits for the commits in progress, and says how far the reader has to apply. So a statement asks once an index and node,
-//! however many rows it reads.
+//! however many rows it reads. A commit may be slow or undecided, because one of its ranges is sick. In its ranges the leader then closes
+//! only the span that is being read, so that such a commit holds up nobody but the readers of its own keys.
 //!
 //! Order: a reader looks at the commits in progress first, and at the routing table second. If it leads the range then, a commit
 //! that it has to see was latched here or is applied. It starts again if the routing table has changed in between, because a range
@@ -36,11 +37,39 @@ use super::routing::Lead;
 use super::{gateway, wire};
 use crate::injected::Bug;
 use crate::large::spill_area::{self, Layout};
-use crate::outage::{RangeSet, unavailable};
+use crate::outage::unavailable;
 use crate::participant::cache::Newest;
 use crate::participant::inflight::CommitSlot;
 use crate::reserved::span_of;
 use crate::{Error, Key, Result, TxnDb};
+
+/// A leader waits this long for the commits of an index that lie outside the reader's span: far above what a commit takes.
+const INDEX_WAIT: Duration = Duration::from_millis(100);
+
+/// What one reader has learnt in its attempts to close one span at one timestamp.
+#[derive(Default)]
+pub(crate) struct Closing {
+    /// When the first attempt failed.
+    since: Option<Duration>,
+    /// These ranges are closed for that span alone, and applied so far.
+    span_ranges: Vec<proto::Applied>,
+}
+
+impl Closing {
+    /// Whether the span is closed, although its index is not.
+    pub(crate) fn covers(&self, db: &TxnDb, span: &Span, ts: Ts) -> bool {
+        !self.span_ranges.is_empty() && self.open_range(db, span, ts).is_none()
+    }
+
+    fn open_range(&self, db: &TxnDb, span: &Span, ts: Ts) -> Option<Arc<Descriptor>> {
+        let is_closed = |range: &Descriptor| {
+            range.range == META
+                || db.has_closed(prefix_of(span), range, ts)
+                || self.span_ranges.iter().any(|of| (of.range, of.version) == (range.range.0, range.version))
+        };
+        db.ranges().overlapping(span).into_iter().find(|range| !is_closed(range))
+    }
+}
 
 impl TxnDb {
     /// Whether a snapshot of this node may miss acknowledged commits, unless `refresh` comes first.
@@ -167,25 +196,24 @@ impl TxnDb {
             || self.participant.injected.has(Bug::RemoteRangesUnclosed)
     }
 
-    /// Has the leaders of a span close `ts`. If one of them has just changed, the span is still open afterwards. `since`: when the
-    /// first attempt failed.
+    /// Has the leaders of a span close `ts`. If one of them has just changed, the span is still open afterwards.
     pub(crate) fn close_remote<'a>(
         &'a self,
         span: &'a Span,
         ts: Ts,
-        since: &'a mut Option<Duration>,
+        closing: &'a mut Closing,
     ) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
             let asked_at = self.peers.read_leases.recalls();
             let indexes = close_elsewhere(self, span, ts).await;
             self.admit(&indexes, ts).await?;
             self.hold_leases(&indexes, ts, asked_at);
-            let is_open =
-                |range: &Arc<Descriptor>| range.range != META && !self.has_closed(prefix_of(span), range, ts);
-            let Some(open) = self.backend.ranges().overlapping(span).into_iter().find(is_open) else {
-                return Ok(());
-            };
-            self.await_closing(&open, since).await
+            for index in indexes {
+                self.reach(wire::applied_indexes(&index.span_ranges)).await?;
+                closing.span_ranges.extend(index.span_ranges);
+            }
+            let Some(open) = closing.open_range(self, span, ts) else { return Ok(()) };
+            self.await_closing(&open, &mut closing.since).await
         })
     }
 
@@ -272,9 +300,9 @@ impl TxnDb {
         self.peers.member().ok()?.apply_state(range.range).map(|state| put_applied(range, state))
     }
 
-    /// The same for a reader of one index, who need not wait for undecided commits in other indexes of the range.
-    fn applied_in(&self, range: &Descriptor, index: &Span) -> Option<proto::Applied> {
-        let decided = || self.backend.leader()?.decided_state(range.range, index);
+    /// The same for a reader of one span, who need not wait for undecided commits in other keys of the range.
+    fn applied_in(&self, range: &Descriptor, span: &Span) -> Option<proto::Applied> {
+        let decided = || self.backend.leader()?.decided_state(range.range, span);
         self.applied(range).or_else(|| decided().map(|state| put_applied(range, state)))
     }
 
@@ -362,18 +390,31 @@ async fn close_elsewhere(db: &TxnDb, span: &Span, ts: Ts) -> Vec<ClosedIndex> {
 }
 
 async fn close_here(db: &TxnDb, span: &Span, ts: Ts) -> Result<ClosedIndex> {
+    if let Some(closed) = try_close_here(db, span, ts) {
+        return Ok(closed);
+    }
+    let (_, index) = index_of(span);
+    let whole = Box::pin(close_after(db, span, &index, ts));
+    if let Either::Left((closed, _)) = select(whole, db.backend.pause(INDEX_WAIT)).await {
+        return closed;
+    }
+    close_after(db, span, span, ts).await
+}
+
+/// Waits for the commits in `awaited`, which is the span or its index, and then closes what it can.
+async fn close_after(db: &TxnDb, span: &Span, awaited: &Span, ts: Ts) -> Result<ClosedIndex> {
     loop {
-        if let Some(closed) = try_close_here(db, span, ts) {
+        if let Some(closed) = try_close(db, span, Some(awaited), ts) {
             return Ok(closed);
         }
         let (_, index) = index_of(span);
-        let (commits, _) = blockers(db, &index, ts);
+        let (commits, _) = blockers(db, &index, awaited, ts);
         if commits.is_empty() && unreadable_writes(db, &index, ts).is_none() {
             db.await_leader().await?;
         }
         for commit in commits {
             // It fails for a commit that is about to give up its keys in the available ranges.
-            if db.await_commit(&commit, ts, &|key| index.contains(key)).await.is_err() {
+            if db.await_commit(&commit, ts, &|key| awaited.contains(key)).await.is_err() {
                 db.await_leader().await?;
             }
         }
@@ -387,44 +428,56 @@ fn unreadable_writes(db: &TxnDb, index: &Span, ts: Ts) -> Option<SpanSet> {
     db.stuck_large_writes(index, &unresolved)
 }
 
-/// The commits that a reader of an index has to wait for, and the unavailable ranges in which the others are stuck.
-fn blockers(db: &TxnDb, index: &Span, ts: Ts) -> (Vec<Arc<CommitSlot>>, RangeSet) {
+/// The commits of an index that write in `awaited` and can end, and the keys that the others hold.
+fn blockers(db: &TxnDb, index: &Span, awaited: &Span, ts: Ts) -> (Vec<Arc<CommitSlot>>, Vec<Span>) {
     let mut commits = db.participant.close_ts_for_span(index, txn_keys::coverage(index), ts);
-    let (unavailable, mut stuck) = (db.unavailable_ranges(), RangeSet::new());
-    if !unavailable.is_empty() {
+    let (unavailable, mut held) = (db.unavailable_ranges(), vec![]);
+    let is_awaited = |key: &Key| {
+        awaited.contains(key) && db.ranges().id_of(key).is_none_or(|range| !unavailable.contains(&range))
+    };
+    if !unavailable.is_empty() || awaited != index {
         commits.retain(|commit| {
             let keys = db.participant.inflight.keys_of(commit, |key| index.contains(key));
-            let ranges = RangeSet::from_iter(keys.iter().filter_map(|key| db.ranges().id_of(key)));
-            if commit.stuck_on().is_some() {
-                stuck.extend(ranges);
-                return false;
-            }
-            stuck.extend(ranges.intersection(&unavailable));
-            ranges.is_empty() || !ranges.is_subset(&unavailable)
+            held.extend(keys.iter().map(span_of));
+            // A large transaction has no latches, so it may have written any key.
+            commit.stuck_on().is_none() && (keys.is_empty() || keys.iter().any(is_awaited))
         });
     }
-    (commits, stuck)
+    (commits, held)
 }
 
 /// Closes the whole index of a span, in all ranges that are led here and have no stuck commit. `None`: that takes a wait.
 pub(crate) fn try_close_here(db: &TxnDb, span: &Span, ts: Ts) -> Option<ClosedIndex> {
+    try_close(db, span, None, ts)
+}
+
+/// As `try_close_here`, but commits outside `awaited` count as stuck. A range with stuck commits is closed for the span, if they leave
+/// that alone.
+fn try_close(db: &TxnDb, span: &Span, awaited: Option<&Span>, ts: Ts) -> Option<ClosedIndex> {
     let (prefix, index) = index_of(span);
     let (coverage, generation) = (txn_keys::coverage(&index), db.peers.generation());
-    let (commits, stuck) = blockers(db, &index, ts);
+    let (commits, mut stuck) = blockers(db, &index, awaited.unwrap_or(&index), ts);
     if !commits.is_empty() {
         return None;
     }
-    let unmoved = unreadable_writes(db, &index, ts)?;
-    let is_stuck = |range: &Descriptor| {
-        stuck.contains(&range.range) || unmoved.iter().any(|span| range.spans.meets(span))
-    };
-    let closed = led_here(db, &index).into_iter().filter(|range| !is_stuck(range));
+    stuck.extend(unreadable_writes(db, &index, ts)?.iter().cloned());
+    let (stuck, led) = (SpanSet::from_iter(stuck), led_here(db, &index));
     if db.is_rerouted_since(generation) {
         return None;
     }
-    let ranges = closed.filter_map(|range| db.applied_in(&range, &index)).collect();
-    let last_change = db.participant.changes.newest(coverage).0;
-    Some(ClosedIndex { prefix: wire::bytes(prefix), last_change, ranges, is_leased: false })
+    let closed_in = |range: &Descriptor, within: &Span| {
+        let is_stuck = stuck.meets(within) && range.spans.intersection(&stuck).meets(within);
+        if is_stuck { None } else { db.applied_in(range, within) }
+    };
+    let mut closed = ClosedIndex { prefix: wire::bytes(prefix), ..ClosedIndex::default() };
+    for range in &led {
+        match closed_in(range, &index) {
+            Some(applied) => closed.ranges.push(applied),
+            None if range.spans.meets(span) => closed.span_ranges.extend(closed_in(range, span)),
+            None => {}
+        }
+    }
+    Some(ClosedIndex { last_change: db.participant.changes.newest(coverage).0, ..closed })
 }
 
 fn led_here(db: &TxnDb, span: &Span) -> Vec<Arc<Descriptor>> {

@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use storage::Ts;
 use storage::engine::Span;
 
-use super::reads::try_close_here;
+use super::reads::{Closing, try_close_here};
 use crate::pins::Pin;
 use crate::{Error, ReadView, Result, TxnDb};
 
@@ -118,7 +118,7 @@ impl TxnDb {
     async fn close_new_snapshot(&self) -> Result<Ts> {
         let term = self.peers.own_epoch()?.term();
         let ts = self.snapshot_from_meta_leader(&[]).await?;
-        drop(self.close_remote(&ALL_KEYS, ts, &mut None).await);
+        drop(self.close_remote(&ALL_KEYS, ts, &mut Closing::default()).await);
         // Otherwise the last snapshot is closed in more ranges.
         if term.is_over() { Err(Error::LeadershipLost) } else { Ok(ts) }
     }

@@ -16,6 +16,7 @@ use storage::Ts;
 use storage::engine::{SafePoint, Span};
 use txn_keys::{Coverage, index_prefix, span_of_prefix};
 
+use crate::distributed::reads::Closing;
 use crate::injected::Bug;
 use crate::reserved::span_of;
 use crate::{Result, TxnDb};
@@ -69,7 +70,7 @@ impl TxnDb {
     pub(super) async fn safe_point_at(&self, ts: Ts) -> Result<Option<SafePoint>> {
         if self.peers.has_remote_ranges() {
             // One attempt is enough, since the next round makes another.
-            self.close_remote(&crate::lasting(), ts, &mut None).await?;
+            self.close_remote(&crate::lasting(), ts, &mut Closing::default()).await?;
         }
         let mut exempt = vec![];
         loop {

@@ -117,7 +117,7 @@ impl TxnDb {
             let mut attempt = pin!(request.acquire(wait));
             let outcome = match attempt.as_mut().now_or_never() {
                 Some(outcome) => outcome,
-                None if mode.of_row() == 0 => attempt.await,
+                None if mode.of_row() == 0 => self.unless_table_is_stuck(key, mode, attempt).await?,
                 None => self.unless_unavailable(&needed, attempt).await?,
             };
             let Some(before) = outcome? else { return Ok(None) };

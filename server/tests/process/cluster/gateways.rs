@@ -165,7 +165,11 @@ async fn a_timeout_ends_a_wait_for_a_paused_node_before_that_counts_as_failed() 
     // The gateway's epoch has lapsed by then, and no other node can renew it.
     value(&waiter, "SET statement_timeout = 2000").await;
     [leader, b].iter().for_each(|node| nodes.running[node].signal(libc::SIGSTOP));
-    assert_eq!(error(&waiter, "SELECT count(*) FROM pg_stat_activity").await, "57014");
+    for statement in
+        ["SELECT count(*) FROM pg_stat_activity", "COMMIT PREPARED 'none'", "ALTER SYSTEM RESET work_mem"]
+    {
+        assert_eq!(error(&waiter, statement).await, "57014", "{statement}");
+    }
     [leader, b].iter().for_each(|node| nodes.running[node].signal(libc::SIGCONT));
 }
 

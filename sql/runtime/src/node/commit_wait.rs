@@ -5,9 +5,10 @@
 //! 40003. Its session cannot go on, because the commit continues in the background with the session's locks.
 
 use super::SqlNode;
+use sql_catalog::txn_error;
 use sql_state::shared::SessionHandle;
 use sql_types::{Result, SqlError, SqlState};
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -17,6 +18,14 @@ const MIN_WAIT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 impl SqlNode {
+    /// At a gateway: waits out a failover, before a statement sends the meta leader a request that cannot be cancelled.
+    pub async fn await_failover(&self, session: &SessionHandle) -> Result<()> {
+        if self.db.meta_leader().is_none() {
+            return Ok(());
+        }
+        session.or_interrupt(pin!(self.db.await_resumption())).await?.map_err(txn_error)
+    }
+
     /// Awaits a commit that goes on when its future is dropped. `limit` is the session's `statement_timeout`.
     pub async fn await_commit<T>(
         &self,
@@ -37,7 +46,7 @@ impl SqlNode {
             }
             waited += interval;
             let should_stop = session.cancel.is_requested() || limit.is_some_and(|limit| limit <= waited);
-            if should_stop && self.db.may_hold_up_commits() {
+            if should_stop && self.db.may_hold_up_commit(session.pid.unsigned_abs().into()) {
                 return Err(abandon(session));
             }
         }

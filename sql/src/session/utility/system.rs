@@ -17,6 +17,7 @@ impl Session {
         statement: &Statement,
         alter: &AlterSystem,
     ) -> Result<Outcome> {
+        self.node.await_failover(&self.entry.handle).await?;
         let (info, mut audit) = (self.info()?, Audit::default());
         let alteration = self.alteration(alter);
         if let Some(entry) = Entry::begin(statement, &info) {
@@ -28,7 +29,7 @@ impl Session {
             None => Box::pin(node.system.alter(node.db.clone(), alteration?)),
         };
         audit.presume(audit::Outcome::Unknown);
-        let stored = stores.await;
+        let stored = self.await_own_commit(stores).await;
         audit.settle(audit::Outcome::of_commit(&stored));
         stored.and_then(|()| done(TAG))
     }

@@ -8,6 +8,7 @@ use sql_state::log::audit;
 use sql_state::shared::{Finisher, Phase, PreparedInfo};
 use sql_syntax::words::Ending;
 use sql_types::{Result, SqlError, SqlState};
+use std::pin::pin;
 use txn::Uncancellable;
 
 impl Session {
@@ -51,7 +52,7 @@ impl Session {
             });
             prepared
         };
-        let outcome = Uncancellable::new(prepare).await;
+        let outcome = self.await_own_commit(Uncancellable::new(prepare)).await;
         match outcome {
             Ok(()) => self.leave_transaction(),
             Err(_) => self.rollback(),
@@ -65,6 +66,7 @@ impl Session {
             Box::pin(self.with_context(async |cx| sql_exec::write::check_for_prepare(cx).await)).await?;
         }
         self.check_preparable()?;
+        self.node.await_failover(&self.entry.handle).await?;
         match &mut self.txn.handle {
             Some(handle) => crate::commit_mark::lock_fences(handle.begin(&self.node)).await,
             None => Ok(()),
@@ -113,7 +115,15 @@ impl Session {
         let info = self.info()?;
         let may = Finisher { role: info.role, superuser: info.superuser, database: info.database };
         let (node, gid) = (self.node.clone(), gid.to_owned());
-        Uncancellable::new(async move { node.prepared.finish(&node.db, &gid, ending, may).await }).await?;
+        node.await_failover(&self.entry.handle).await?;
+        let finish = async move { node.prepared.finish(&node.db, &gid, ending, may).await };
+        self.await_own_commit(Uncancellable::new(finish)).await?;
         done(command)
+    }
+
+    /// Waits for a statement that commits by itself, as long as for a COMMIT. The work must go on when its future is dropped.
+    pub(super) async fn await_own_commit(&mut self, commit: impl Future<Output = Result<()>>) -> Result<()> {
+        let limit = self.settings.live().statement_timeout;
+        self.node.await_commit(&self.entry.handle, limit, pin!(commit)).await
     }
 }

@@ -11,15 +11,15 @@ use cluster::placement::Target;
 use simulator::host::Ending;
 use simulator::world::{MS, SECOND, World};
 use storage::Ts;
-use storage::engine::{Engine as _, ReadMode, Snapshot as _};
+use storage::engine::{Engine as _, ReadMode, Snapshot as _, Span};
 
 use super::cluster::{Cluster, TIMEOUT, holds, split};
 use super::placed::{NODES, remote_row};
 use super::races::is_proposal;
-use super::{key, passes_on, seeds, sleep, table};
+use super::{TABLE, WAIT, key, passes_on, seeds, sleep, table};
 use crate::large::spill::spill;
 use crate::reserved::span_of;
-use crate::{Key, Result};
+use crate::{Direction, Key, KvBlock, LockSession, Result, TableMode, TxnOptions};
 
 /// An outage lasts until the test heals it.
 const OUTAGE: u64 = 600 * SECOND;
@@ -92,6 +92,19 @@ fn survivors(cluster: &Cluster, victim: NodeId) -> Vec<NodeId> {
 fn try_read(cluster: &mut Cluster, node: NodeId, key: &Key) -> Result<Option<Bytes>> {
     let db = cluster.db(node);
     cluster.on(node, async { db.view(db.now().await?).get(key).await })
+}
+
+/// A scan always has its span closed, where a lookup may ask the leader for the row.
+fn try_scan(cluster: &mut Cluster, node: NodeId, span: Span) -> Result<Vec<Bytes>> {
+    let db = cluster.db(node);
+    cluster.on(node, async {
+        let mut scan = db.view(db.now().await?).scan(span, Direction::Forward);
+        let (mut block, mut rows) = (KvBlock::new(), vec![]);
+        while scan.next_block(8, usize::MAX, &mut block).await? {
+            rows.extend(block.iter().map(|(_, row)| Bytes::copy_from_slice(row)));
+        }
+        Ok(rows)
+    })
 }
 
 #[track_caller]
@@ -308,7 +321,52 @@ fn an_undecided_commit_closes_only_its_own_keys() {
         }
         assert_eq!(try_read(cluster, leader, &neighbour).unwrap(), None);
         cluster.write(leader, from_ref(&neighbour), "new");
+        for node in survivors(cluster, victim) {
+            assert_eq!(try_read(cluster, node, &neighbour).unwrap(), Some("new".into()));
+            assert_eq!(try_scan(cluster, node, span_of(&neighbour)).unwrap(), ["new"]);
+        }
         assert_healed(cluster, &sorted(&[&healthy, &lost, &neighbour]), "new");
+    });
+}
+
+#[test]
+fn a_reader_passes_a_slow_commit_of_other_keys_before_its_range_counts_as_unavailable() {
+    passes_on(NODES, seeds(6), |cluster| {
+        let (Rows { healthy, lost, victim, .. }, leader) = (rows(cluster), cluster.meta_leader());
+        let (keys, range) = (sorted(&[&healthy, &lost]), cluster.range_of(&healthy));
+        let neighbour = (0..3).map(|range| key(range, 2)).find(|key| cluster.range_of(key) == range).unwrap();
+        cluster.write(leader, from_ref(&neighbour), "new");
+        let gateway = survivors(cluster, victim).into_iter().find(|node| *node != leader).unwrap();
+        let txn = cluster.update(leader, &keys, "new");
+        cluster.world.pause(victim, 900 * MS);
+        let commit = cluster.spawn(leader, txn.commit());
+        cluster.run_for(50 * MS);
+        assert_eq!(try_scan(cluster, gateway, span_of(&neighbour)).unwrap(), ["new"]);
+        assert!(commit.try_recv().is_err(), "the reader has waited for the commit");
+        assert_eq!(try_scan(cluster, gateway, span_of(&healthy)).unwrap(), ["new"]);
+    });
+}
+
+#[test]
+fn a_wait_for_a_table_lock_of_a_commit_that_waits_for_its_outcome_fails() {
+    passes_on(NODES, seeds(6), |cluster| {
+        let rows = rows(cluster);
+        let mut nodes = survivors(cluster, rows.victim);
+        let node = nodes.swap_remove(cluster.world.random(0..4) as usize);
+        let (db, session) = (cluster.db(node), LockSession::new(cluster.db(node), 7));
+        let mut txn = session.begin(TxnOptions::default());
+        cluster.on(node, txn.lock_table(TABLE, TableMode::RowExclusive, WAIT)).unwrap();
+        txn.put(rows.lost.clone(), "new".into());
+        cluster.world.pause(rows.victim, OUTAGE);
+        let commit = cluster.spawn(node, txn.commit());
+        let mut waiter = cluster.begin(nodes[0]);
+        assert_unavailable(cluster.on(nodes[0], waiter.lock_table(TABLE, TableMode::AccessExclusive, WAIT)));
+        assert_eq!([7, 8].map(|session| db.may_hold_up_commit(session)), [true, false]);
+
+        assert_healed(cluster, from_ref(&rows.lost), "new");
+        commit.try_recv().expect("the commit has ended").unwrap();
+        assert!(!db.may_hold_up_commit(7));
+        cluster.on(nodes[0], waiter.lock_table(TABLE, TableMode::AccessExclusive, WAIT)).unwrap();
     });
 }
 
