@@ -84,11 +84,16 @@ pub(super) async fn accept(db: &TxnDb, channel: Arc<Channel>, hello: Hello) -> R
     if db.peers.latches.is_fenced(hello.from) { Err(Error::LeadershipLost) } else { Ok(()) }
 }
 
-/// Makes sure of a link to a gateway that is about to get a range.
+/// Makes sure of a link to a gateway that is about to get a range. One that exists may have been cut unnoticed, and the range would
+/// then take no commits until its move has failed.
 pub(super) async fn connect(db: &Arc<TxnDb>, to: Address) -> Result<()> {
-    let _one_at_a_time = db.peers.links.dialing.lock().await;
-    if to.epoch == db.peers.epoch() || db.peers.links.to(to.epoch).is_some() {
+    if to.epoch == db.peers.epoch() {
         return Ok(());
+    }
+    let one_at_a_time = db.peers.links.dialing.lock().await;
+    if let Some(peer) = db.peers.links.to(to.epoch) {
+        drop(one_at_a_time);
+        return ping(db, &peer).await;
     }
     if db.peers.routing.table().routes_to(to.epoch) {
         return Err(Error::Disconnected);
@@ -123,11 +128,19 @@ async fn keep_alive(db: Arc<TxnDb>, peer: Peer) {
     let mut closed = pin!(peer.channel.closed());
     while let Either::Right(_) = select(&mut closed, db.backend.pause(PING_INTERVAL)).await {
         let is_used = db.peers.routing.table().routes_to(peer.epoch);
-        if is_used && within(&db, PING_INTERVALS, peer.call::<()>(Kind::Ping(Ping {}))).await.is_err() {
-            tracing::warn!(node = peer.channel.peer().0, "another gateway does not answer");
-            peer.channel.close();
+        if is_used && ping(&db, &peer).await.is_err() {
+            return;
         }
     }
+}
+
+/// Closes a link that does not answer.
+async fn ping(db: &TxnDb, peer: &Peer) -> Result<()> {
+    let answer = within(db, PING_INTERVALS, peer.call::<()>(Kind::Ping(Ping {}))).await;
+    answer.flatten().inspect_err(|_| {
+        tracing::warn!(node = peer.channel.peer().0, "another gateway does not answer");
+        peer.channel.close();
+    })
 }
 
 async fn within<T>(db: &TxnDb, intervals: u32, mut work: impl Future<Output = T> + Unpin) -> Result<T> {

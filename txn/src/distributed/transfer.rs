@@ -42,8 +42,8 @@ pub(crate) const MAX_CONCURRENT_RECALLS: usize = 32;
 /// How long a range takes no commits while it waits for those in progress. One may wait for a range that is unavailable.
 const DRAIN_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// The same before a move, which is refused after that. A commit may wait for a recall that is queued behind the move.
-const MOVE_DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
+/// The same before a move, which is refused after that. A commit may wait for a sick range, or for a recall that is queued behind the move.
+const MOVE_DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A gateway that has not given a range back after so long loses its epoch. One that notices why gives up sooner.
 const SURRENDER_TIMEOUT: Duration = Duration::from_secs(10);
@@ -244,6 +244,7 @@ async fn recall_where(
 
 /// The range is claimed, and led here.
 async fn delegate(db: &Arc<TxnDb>, range: RangeId, to: &Epoch) -> Result<()> {
+    assert!(db.peers.moves.claimed.lock().contains(&range), "a range has one move at a time");
     let (node, peer) = (db.peers.leader_node()?, &to.peer);
     if assign::connect_all(db, peer).await.is_err() {
         return Err(Error::CannotMove { reason: MoveRefusal::Unreachable });
@@ -296,6 +297,7 @@ async fn await_replica(db: &TxnDb, range: RangeId, gateway: &Peer) -> Result<()>
 
 /// The range is claimed. If it is unavailable, it may open only after this has returned.
 async fn recall(db: &Arc<TxnDb>, range: RangeId) -> Result<()> {
+    assert!(db.peers.moves.claimed.lock().contains(&range), "a range has one move at a time");
     let Lead::At(peer) = db.peers.routing.of_range(range) else { return Ok(()) };
     let (node, known) = (db.peers.leader_node()?, descriptor(db, range));
     let reply = pin!(peer.call::<()>(Kind::Recall(Recall { range: range.0 })));
