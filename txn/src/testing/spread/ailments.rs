@@ -16,11 +16,14 @@ use super::placed::{NODES, kind_of};
 use super::probes::Probes;
 use super::role::Services;
 use super::storms::{finish, start};
+use super::workload::THINK_TIME;
 use super::{key, run, seeds, sleep, table};
 use crate::injected::Bug;
 use crate::testing::report::Report;
 
 const EPISODES: usize = 2;
+/// An ailment begins at the workload's full pace. At other times the sessions think for longer, which saves most of a run's time.
+const SLOW_THINK_TIME: u64 = 600 * MS;
 /// A range counts as unavailable within 5 s. Then collection has as long as other work, of which its retention takes a second.
 const COLLECTION_BOUND: u64 = 2 * PROGRESS_BOUND;
 /// Each fix that is reverted must fail one of so many seeds.
@@ -65,8 +68,12 @@ fn start_probes(cluster: &mut Cluster) -> Arc<Probes> {
 fn beside_workload(cluster: &mut Cluster, seed: u64, kinds: &[Ailment]) -> Report {
     let ((mix, isolation), mut report) = (kind_of(seed / 2), Report::default());
     let workload = start(cluster, mix, isolation, true);
+    workload.state.lock().think_time = SLOW_THINK_TIME;
     let probes = start_probes(cluster);
     for _ in 0..EPISODES {
+        workload.state.lock().think_time = THINK_TIME;
+        cluster.run_for(SLOW_THINK_TIME);
+        workload.state.lock().think_time = SLOW_THINK_TIME;
         let lasts = PROGRESS_BOUND + cluster.world.random(SECOND..3 * SECOND);
         let affliction = holds(cluster.world.afflict(kinds, None, lasts));
         Episode { probes: &probes, affliction, check: &|_| {} }.run(cluster, lasts, &mut report);

@@ -31,6 +31,8 @@ const SESSIONS_PER_NODE: usize = 3;
 /// In each of the table's first three ranges.
 const ACCOUNTS: u32 = 6;
 const MAX_RANGES: usize = 9;
+/// A session pauses for up to so long between two transactions.
+pub(super) const THINK_TIME: u64 = 60 * MS;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Mix {
@@ -64,6 +66,7 @@ pub(super) struct WorkloadState {
     /// Transactions and moves that are under way.
     pub(super) running: BTreeSet<u64>,
     pub(super) is_stopped: bool,
+    pub(super) think_time: u64,
     ranges: usize,
 }
 
@@ -101,6 +104,7 @@ impl Workload {
             consumers,
             running,
             is_stopped: false,
+            think_time: THINK_TIME,
             ranges: 0,
         };
         Workload {
@@ -161,7 +165,8 @@ impl Workload {
             session.rollback_to(0);
             drop(running);
             self.note(outcome);
-            join(session.await_unlocks(), sleep(self.random(0..60 * MS))).await;
+            let think_time = self.state.lock().think_time;
+            join(session.await_unlocks(), sleep(self.random(0..think_time))).await;
         }
     }
 
