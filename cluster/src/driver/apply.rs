@@ -98,6 +98,10 @@ impl<W> Driver<W> {
     /// Who waits for the entry, or its own bytes.
     fn committed(&mut self, range: RangeId, entry: &Entry) -> Result<Committed<W>> {
         let group = self.groups.get_mut(&range).expect("commits come from a group of this node");
+        debug_assert!(
+            entry.index > group.applied_index(),
+            "an entry is applied once, in the order of its log"
+        );
         let mut lost = vec![];
         let waiting = group.waiting_for(entry, &mut lost);
         let begins_leadership = group.begins_leadership(entry);

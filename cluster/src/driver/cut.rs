@@ -143,6 +143,10 @@ impl<W> Driver<W> {
     }
 
     pub(super) fn cut(&mut self, range: RangeId, to: u64) -> Result<()> {
+        debug_assert!(
+            self.groups.get(&range).is_none_or(|group| to <= group.applied_index()),
+            "a replica's log keeps what it has not applied"
+        );
         let mut log = self.log.lock();
         match log.compact(range, to) {
             Err(storage::Error::DiskFull { .. }) => return Ok(()),

@@ -49,6 +49,8 @@ impl<W> Group<W> {
             progress.next_idx = progress.next_idx.max(progress.matched + 1);
         }
         let (raft, candidacy) = (&self.raw.raft, &mut self.candidacy);
+        let keeps_vote = raft.term == before.0 && [INVALID_ID, raft.vote].contains(&before.1);
+        assert!(raft.term > before.0 || keeps_vote, "terms only rise, and a replica votes once in each");
         if raft.leader_id != INVALID_ID {
             // The election that it was leaving alone is over.
             if std::mem::take(&mut candidacy.votes) > 0 {

@@ -41,6 +41,7 @@ impl Net {
         let lowest = others.map(|member| member.profile.format()).fold(self.profile.format(), Format::min);
         let format = lowest.max(Format::PREVIOUS);
         if format > leader.members().format() {
+            assert!(format <= self.profile.format(), "a leader can read the format that it stores");
             let mut batch = WriteBatch::new();
             put_format(&mut batch, format);
             leader.propose(META, batch).await?;

@@ -201,6 +201,7 @@ pub(super) async fn attempt(db: &Arc<TxnDb>, work: Work, tag: TxnTag, latching: 
     if matches!(spread, Spread::One(_)) {
         slot.unite();
     }
+    debug_assert!(work.snapshot.is_none_or(|snapshot| snapshot < ts), "a commit lies above its snapshot");
     coordinator.is_writing = true;
     Stamped { db: db.clone(), work, ts, tag, slot, coordinator: Some(Box::new(coordinator)) }
         .write(spread)

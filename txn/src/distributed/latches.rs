@@ -215,7 +215,8 @@ async fn acquire(db: &TxnDb, from: u32, request: &Latch, keys: &[Key]) -> Result
         }
         if db.peers.routing.generation() == generation {
             latches.keep();
-            state.commits.insert((from, request.commit), Held { slot, keys: keys.to_vec() });
+            let earlier = state.commits.insert((from, request.commit), Held { slot, keys: keys.to_vec() });
+            debug_assert!(earlier.is_none(), "an attempt latches once at each participant");
             return Ok(None);
         }
     }

@@ -165,6 +165,10 @@ async fn fetch(db: &TxnDb, request: Timestamp) -> Result<Vec<Ts>> {
         db.begin_relay();
     }
     db.admit(&closed.indexes, Ts(closed.ts).prev()).await?;
+    debug_assert!(
+        closed.earlier.iter().chain([&closed.ts]).is_sorted_by(|a, b| a < b),
+        "each commit of a batch gets a timestamp of its own"
+    );
     Ok(closed.earlier.into_iter().chain([closed.ts]).map(Ts).collect())
 }
 

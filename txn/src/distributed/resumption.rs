@@ -199,6 +199,7 @@ impl TxnDb {
 fn admit(db: &Arc<TxnDb>, arrivals: BTreeMap<u32, Arrival>, floor: Ts) {
     let mut resumed = vec![];
     for (number, Arrival { channel, held, reply }) in arrivals {
+        assert!(db.epoch_of(number).is_none(), "an epoch resumes once in a term");
         let epoch = Epoch::new(number, channel, Ts(held.oldest_snapshot));
         locks::install(db, held.holds);
         held.large_transactions.into_iter().for_each(|state| epoch.stand_ins.resume(db, state));

@@ -229,6 +229,10 @@ impl Found {
 
     /// Undoes and forgets the parts in the available ranges. What is left still shows that the commit has not happened.
     pub(super) async fn roll_back(&mut self, db: &Arc<TxnDb>, name: Name) -> Result<()> {
+        assert!(
+            !matches!(self.record, Some(Record::Committed)),
+            "a commit that has happened is never rolled back"
+        );
         let mut ranges = Vec::from_iter(self.ranges.keys().copied());
         ranges.sort_by_key(|range| *range == name.0);
         for range in ranges {

@@ -49,6 +49,10 @@ impl<W> Forwarded<W> {
 
     pub(super) fn abandon(self, why: ProposeError) -> (W, Result<Applied, ProposeError>) {
         let is_unknown = self.was_sent() && why == ProposeError::LeadershipLost;
+        debug_assert!(
+            is_unknown || !self.was_sent() || self.effect != Effect::Write,
+            "a write that may be applied is never refused"
+        );
         (self.waiter, Err(if is_unknown { ProposeError::Unknown } else { why }))
     }
 }
