@@ -319,11 +319,15 @@ pub(crate) fn check_write(
 }
 
 pub(crate) fn check_required(key: &Key, newest: &Newest, require: Require) -> Result<()> {
-    let holds = match require {
-        Require::Unchanged(observed) => newest.ts <= observed,
-        Require::Alive => newest.row.is_some(),
-    };
-    if holds { Ok(()) } else { Err(Error::WriteConflict { key: key.clone() }) }
+    let is_met = holds(require, newest.ts, newest.row.is_some());
+    if is_met { Ok(()) } else { Err(Error::WriteConflict { key: key.clone() }) }
+}
+
+fn holds(require: Require, newest: Ts, has_row: bool) -> bool {
+    match require {
+        Require::Unchanged(observed) => newest <= observed,
+        Require::Alive => has_row,
+    }
 }
 
 /// Step 3.
@@ -361,7 +365,9 @@ pub(crate) async fn validate_reads(
         if !injected.has(Bug::ValidationHurries) {
             db.close_key(hash, key, ts, Some(slot)).await?;
         }
-        check_required(key, &db.read_closed(hash, key, ts).await?, *require)?;
+        if !db.is_cached_as(hash, key, ts, |newest, has_row| holds(*require, newest, has_row)) {
+            check_required(key, &db.read_closed(hash, key, ts).await?, *require)?;
+        }
     }
     for required in spans.iter().filter(|_| !injected.has(Bug::SpansUnchecked)) {
         db.close_span(&required.span, ts, Some(slot)).await?;

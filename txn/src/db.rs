@@ -402,6 +402,15 @@ impl TxnDb {
         }
     }
 
+    /// Whether `read_closed` would find a version in the row cache that passes a test of its timestamp and of whether it has a row.
+    /// It does not copy the row.
+    pub(crate) fn is_cached_as(&self, hash: u64, key: &[u8], ts: Ts, is: impl Fn(Ts, bool) -> bool) -> bool {
+        let passes = |at: Ts, version: mvcc::Version<'_>| at <= ts && is(at, version.row.is_some());
+        self.is_heard(key)
+            && self.participant.cache.look(hash, key, passes) == Some(true)
+            && !self.btree_gc.has_lost(key, ts)
+    }
+
     /// Whether a key of a temporary table lies behind all that its index has; `false` says nothing. For a caller that has
     /// closed its timestamp for the key, or holds its latch.
     fn is_new(&self, key: &[u8]) -> Result<bool> {

@@ -10,7 +10,7 @@ use sql_state::shared::SessionHandle;
 use sql_types::{Result, SqlError, SqlState};
 use std::pin::{Pin, pin};
 use std::time::Duration;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 /// Every commit gets this long. By then a failover has ended, and so has a commit that can be rolled back without its range.
 const MIN_WAIT: Duration = Duration::from_secs(10);
@@ -38,13 +38,19 @@ impl SqlNode {
         }
         // Otherwise a cancel would interrupt the reads that the commit makes on other nodes.
         let _held_off = session.cancel.hold_off();
-        let mut waited = Duration::ZERO;
+        let began = Instant::now();
+        // Most commits need no timer.
+        if limit.is_none()
+            && let Some(outcome) = session.or_cancel_request(commit.as_mut()).await
+        {
+            return outcome;
+        }
         loop {
-            let interval = if waited.is_zero() { MIN_WAIT } else { POLL_INTERVAL };
+            let interval = MIN_WAIT.saturating_sub(began.elapsed()).max(POLL_INTERVAL);
             if let Ok(outcome) = timeout(interval, commit.as_mut()).await {
                 return outcome;
             }
-            waited += interval;
+            let waited = began.elapsed();
             let should_stop = session.cancel.is_requested() || limit.is_some_and(|limit| limit <= waited);
             if should_stop && self.db.may_hold_up_commit(session.pid.unsigned_abs().into()) {
                 return Err(abandon(session));
