@@ -133,18 +133,63 @@ async fn lists_with_too_many_columns_are_refused() {
     let client = server.client().await;
     let list = |entry: &str, entries: usize| vec![entry; entries].join(",");
     let named = Vec::from_iter((0..1601).map(|n| format!("1 c{n}"))).join(",");
+    let keys = Vec::from_iter((0..1665).map(|n| format!("{n} + 1"))).join(",");
+    client.batch_execute(&format!("select {}", list("1", 1664))).await.unwrap();
     for statement in [
-        format!("select from (select {}) q", list("1", 16_001)),
+        format!("select from (select {}) q", list("1", 1665)),
         format!("values ({})", list("1", 16_001)),
         format!("select row({})", list("1", 16_001)),
         format!("select 1 order by {}", list("1", 16_001)),
-        format!("with w as (select {}) select from (w a cross join w b) j", list("1", 8001)),
+        format!("select 1 order by {keys}"),
+        format!("select 1 group by {keys}"),
+        format!("with w as (values ({})) select from (w a cross join w b) j", list("1", 8001)),
         format!("select from rows from ({})", list("pi()", 1665)),
         format!("create view v as select {named}"),
         format!("create table t as select {named}"),
     ] {
         let error = client.batch_execute(&statement).await.unwrap_err();
         assert_eq!(error.code().unwrap().code(), "54011", "{}", &statement[..30]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_batch_executor_answers_long_lists_and_chains() {
+    let (server, _dir) = Server::insecure();
+    let client = server.client().await;
+    let rows = "create table t (a int, s text); insert into t values (7, 'x'), (null, 'x'), (-1, 'x')";
+    client.batch_execute(&format!("{rows}; set phantom.executor = batch")).await.unwrap();
+    let all = |count: usize, part: &dyn Fn(usize) -> String| String::from_iter((1..=count).map(part));
+    let tested = |test: String| format!("select array_agg({test} order by a) from t");
+    let links = all(120, &|n| format!(", w{n} as (select a + 1 as a from w{})", n - 1));
+    for (query, expected) in [
+        (tested(format!("a = 0{}", all(100, &|n| format!(" or a = {n} and s <> 'y'")))), "{f,t,NULL}"),
+        (tested(format!("a <> 0{}", all(100, &|n| format!(" and a <> {n}")))), "{t,f,NULL}"),
+        (tested(format!("a = 0{}", all(2100, &|n| format!(" or a = {n}")))), "{f,t,NULL}"),
+        (format!("select 0{} from t", all(200, &|n| format!(" + max(a + {n})"))), "21500"),
+        (format!("with w0 as (table t){links} select sum(a) from w120 where a > 120"), "127"),
+        ("select length(x) from (select repeat('x', 300000) as x from t offset 2) q".to_owned(), "300000"),
+    ] {
+        assert_eq!(one(&client, &query).await, expected, "{}", &query[..50]);
+    }
+    let calls = format!("select array[0{}] from t", all(4097, &|n| format!(", count({n})")));
+    assert_eq!(client.batch_execute(&calls).await.unwrap_err().code().unwrap().code(), "54011");
+    let items = format!("select from t{}", ", t".repeat(6000));
+    assert_eq!(client.batch_execute(&items).await.unwrap_err().code().unwrap().code(), "54001");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_timeout_stops_the_binding_of_a_stored_expression() {
+    let (server, _dir) = Server::insecure();
+    let client = server.client().await;
+    client.batch_execute("create table t (a int); set statement_timeout = 300").await.unwrap();
+    // Each level walks all those below it. A binder that reaches the end reports another error.
+    let nested = "(select sum(a) filter (where ".repeat(400) + "1" + &" > 0) from t)".repeat(400);
+    for statement in [
+        format!("do $$ declare x int; begin x := {nested} + missing; end $$"),
+        format!("create index on t (({nested}))"),
+        format!("alter table t add check ({nested} > 0)"),
+    ] {
+        assert_eq!(client.batch_execute(&statement).await.unwrap_err().code().unwrap().code(), "57014");
     }
 }
 

@@ -136,6 +136,7 @@ impl UserDefinedLogicalNodeCore for ApplyNode {
     }
 
     fn inputs(&self) -> Vec<&LogicalPlan> {
+        sql_runtime::resources::cancellable::checkpoint();
         vec![&self.input]
     }
 
@@ -257,6 +258,7 @@ impl ExecutionPlan for ApplyExec {
     }
 
     fn properties(&self) -> &Arc<PlanProperties> {
+        sql_runtime::resources::cancellable::checkpoint();
         &self.properties
     }
 

@@ -18,8 +18,9 @@ use datafusion::logical_expr::{
     ColumnarValue, Expr, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
 use datafusion::physical_expr::{PhysicalExpr, create_physical_expr};
-use sql_runtime::resources::error::from_df;
-use sql_types::{Oid, Result};
+use sql_runtime::resources::cancellable;
+use sql_runtime::resources::error::{from_df, to_df};
+use sql_types::{Oid, Result, interrupt};
 use std::sync::Arc;
 
 /// How the operands give a value, from left to right. One operand alone gives its own.
@@ -41,7 +42,11 @@ pub(super) fn guarded(
     let typed = columns.iter().map(|(column, ty)| (column.name.clone(), *ty)).collect();
     let function = Guarded::function(chain, typed, returns, |schema| {
         let named = DFSchema::try_from(schema.clone())?;
-        operands.iter().map(|operand| create_physical_expr(operand, &named, &properties, &context)).collect()
+        let physical = |operand: &Expr| {
+            cancellable::checkpoint();
+            create_physical_expr(operand, &named, &properties, &context)
+        };
+        operands.iter().map(physical).collect()
     });
     let args = columns.into_iter().map(|(column, _)| Expr::Column(column));
     Ok(function.map_err(from_df)?.call(args.collect()))
@@ -142,6 +147,7 @@ impl ScalarUDFImpl for Guarded {
             let rows = batch.num_rows();
             let mut value = first.evaluate(batch)?.into_array(rows)?;
             for operand in others {
+                interrupt::check(rows).map_err(to_df)?;
                 let open = self.chain.open_rows(&value)?;
                 if open.true_count() == 0 {
                     break;

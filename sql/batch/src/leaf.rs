@@ -279,6 +279,7 @@ impl ExecutionPlan for LeafExec {
     }
 
     fn properties(&self) -> &Arc<PlanProperties> {
+        sql_runtime::resources::cancellable::checkpoint();
         &self.properties
     }
 

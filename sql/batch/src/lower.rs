@@ -10,11 +10,13 @@
 //! - `effects`: volatile expressions stay in their places, as a `row_program`. `output`: select list, DISTINCT, ORDER BY.
 //! - `stepwise`: joins that stop the side effects below them when their reader stops.
 //! - `path_columns`: parts of jsonb columns that scans read by themselves.
+//! - `builder`: projections and aggregates of DataFusion.
 //! - `cte`: WITH. Here: a query's clauses in their order, LIMIT.
 //!
 //! A column that planning makes (an aggregate, a subquery's value) gets a range of its own, above `FIRST_MADE`, and replaces
 //! the call in the expression.
 
+mod builder;
 mod columnwise;
 mod cost_class;
 mod cte;
@@ -61,8 +63,9 @@ use sql_plan::expr::compile;
 use sql_plan::plan::{has_volatile, narrow_shared_ctes, pull_up};
 use sql_plan::table::PathColumn;
 use sql_runtime::resources::error::from_df;
+use sql_types::memory::bytes_of;
 use sql_types::types::{Datum, TypeRef};
-use sql_types::{Oid, Result, SqlError, SqlState};
+use sql_types::{Oid, Result, SqlError, SqlState, interrupt};
 use std::cell::Cell;
 use std::sync::Arc;
 
@@ -159,6 +162,8 @@ pub(super) struct Lowerer {
 
 /// The most bytes of stack that planning or running a plan takes for each operator.
 const OPERATOR_STACK: usize = 8 << 10;
+/// DataFusion prints a literal whenever it needs the name of an expression, so a constant of more bytes becomes a function.
+const MAX_LITERAL_BYTES: usize = 256 << 10;
 /// DataFusion adds LIMIT and OFFSET as signed numbers.
 const MAX_ROWS: usize = isize::MAX as usize;
 
@@ -214,6 +219,10 @@ impl Lowerer {
 
     /// Plans a query and everything in it.
     pub(super) fn query(&mut self, query: &Query) -> Result<Lowered> {
+        interrupt::abortable(|| self.query_in_new_frame(query))
+    }
+
+    fn query_in_new_frame(&mut self, query: &Query) -> Result<Lowered> {
         self.env.cancel.check_with_deadline()?;
         sql_types::stack::check()?;
         if self.depth.get() == 0 {
@@ -281,12 +290,13 @@ impl Lowerer {
 
     /// A projection to `exprs` alone, under the names of `columns`.
     fn project(&self, rel: Rel, exprs: &[Expr], columns: &[PlanColumn]) -> Result<LogicalPlanBuilder> {
-        let lowered = exprs
-            .iter()
-            .zip(columns)
-            .map(|(e, c)| Ok(self.expr(e, &rel.scope)?.alias(&c.name)))
-            .collect::<Result<Vec<_>>>()?;
-        LogicalPlanBuilder::from(rel.plan).project(lowered).map_err(from_df)
+        let lower = |e: &Expr| match &e.kind {
+            ExprKind::Const(value) if bytes_of(value) > MAX_LITERAL_BYTES => self.function(e, &rel.scope),
+            _ => self.expr(e, &rel.scope),
+        };
+        let lowered = exprs.iter().zip(columns).map(|(e, c)| Ok(lower(e)?.alias(&c.name)));
+        let lowered = lowered.collect::<Result<Vec<_>>>()?;
+        builder::project(rel.plan, lowered).map_err(from_df)
     }
 
     fn unary(

@@ -185,6 +185,7 @@ impl Memo {
 
 impl ScalarUDFImpl for RowExpression {
     fn name(&self) -> &str {
+        cancellable::checkpoint();
         &self.name
     }
 

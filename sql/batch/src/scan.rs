@@ -232,6 +232,7 @@ impl ExecutionPlan for ScanExec {
     }
 
     fn properties(&self) -> &Arc<PlanProperties> {
+        sql_runtime::resources::cancellable::checkpoint();
         &self.properties
     }
 

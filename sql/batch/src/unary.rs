@@ -200,6 +200,7 @@ impl UserDefinedLogicalNodeCore for UnaryNode {
     }
 
     fn inputs(&self) -> Vec<&LogicalPlan> {
+        sql_runtime::resources::cancellable::checkpoint();
         vec![&self.input]
     }
 
@@ -341,6 +342,7 @@ impl ExecutionPlan for UnaryExec {
     }
 
     fn properties(&self) -> &Arc<PlanProperties> {
+        sql_runtime::resources::cancellable::checkpoint();
         &self.properties
     }
 

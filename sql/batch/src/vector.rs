@@ -193,11 +193,9 @@ impl Hash for VectorCall {
 }
 
 impl ScalarUDFImpl for VectorCall {
-    #[expect(
-        clippy::misnamed_getters,
-        reason = "overloads share the SQL name; that of the source tells them apart"
-    )]
+    /// Overloads share the SQL name; that of the source tells them apart.
     fn name(&self) -> &str {
+        cancellable::checkpoint();
         self.vector.row.src
     }
 

@@ -287,19 +287,6 @@ impl ParamTypes {
 ///
 /// Errors carry PostgreSQL's SQLSTATE, message, hint and the byte offset in the query string.
 pub fn bind(cx: &mut BindContext<'_>, statement: &Statement) -> Result<Bound> {
-    bind_with(cx, statement, |_| {})
-}
-
-/// As `bind`, but a cancel request or a timeout stops it. The caller must neither cache nor ignore the error.
-pub fn bind_cancellable(cx: &mut BindContext<'_>, statement: &Statement) -> Result<Bound> {
-    bind_with(cx, statement, budget::Budget::allow_cancel)
-}
-
-fn bind_with(
-    cx: &mut BindContext<'_>,
-    statement: &Statement,
-    configure: fn(&budget::Budget),
-) -> Result<Bound> {
     let sql_syntax::Body::Bindable(tree) = &statement.body else {
         return Err(SqlError::internal("only queries and modifications are bound"));
     };
@@ -308,7 +295,6 @@ fn bind_with(
     let stored = params.stored.clone();
     let mut binder = Binder::new(catalog, search_path, session, &mut params, &statement.text);
     binder.names = stored.as_deref().map_or(Naming::Current, Naming::Stored);
-    configure(&binder.budget);
     let bound = binder.statement(tree);
     let checked = bound.and_then(|bound| {
         check_open_params(&bound, &params)?;

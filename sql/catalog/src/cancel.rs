@@ -198,6 +198,23 @@ mod tests {
     }
 
     #[test]
+    fn a_checkpoint_ends_only_abortable_work_and_nothing_inside_can_ignore_it() {
+        let token = CancelToken::default();
+        let step = || {
+            interrupt::checkpoint(usize::MAX);
+            Ok(())
+        };
+        let ignoring = || Ok(interrupt::abortable(step).is_ok());
+        let work = || token.charge_now(|| interrupt::abortable(ignoring)).map_err(|error| error.code());
+        assert_eq!(work(), Ok(true));
+        token.cancel(CancelReason::UserRequest);
+        assert_eq!(work(), Err(SqlState::QUERY_CANCELED));
+        assert!(token.charge_now(step).is_ok());
+        let _commit = token.hold_off();
+        assert_eq!(work(), Ok(true));
+    }
+
+    #[test]
     fn a_query_stays_cancelled_when_its_session_continues() {
         let session = CancelToken::default();
         let (query, guard) = session.for_query();

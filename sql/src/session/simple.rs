@@ -40,7 +40,7 @@ impl Session {
 
     /// The statements of a text, by the rules for strings that the session has set.
     pub(super) fn read(&mut self, text: &str) -> Result<Vec<Statement>> {
-        let parse = |text: &str| sql_syntax::cancellable(|| sql_syntax::parse(text));
+        let parse = |text: &str| sql_types::interrupt::abortable(|| sql_syntax::parse(text));
         if self.settings.live().conforming_strings || !text.contains('\\') {
             return parse(text);
         }

@@ -98,7 +98,8 @@ impl Dialect for PhantomDialect {
     }
 
     fn parse_prefix(&self, parser: &mut Parser) -> Option<Parsed> {
-        if super::cancel::step().is_err() || sql_types::stack::check().is_err() {
+        super::cancel::steps(1);
+        if sql_types::stack::check().is_err() {
             // After any other error, `sqlparser` backtracks.
             return Some(Err(ParserError::RecursionLimitExceeded));
         }
@@ -117,10 +118,8 @@ impl Dialect for PhantomDialect {
     fn parse_infix(&self, parser: &mut Parser, left: &Expr, precedence: u8) -> Option<Parsed> {
         let parsed = infix(parser, left, precedence)?;
         // This hook only borrows the left operand, which may be everything before it, so each of our operators has copied it.
-        Some(
-            super::cancel::steps(parser.index())
-                .map_or(Err(ParserError::RecursionLimitExceeded), |()| parsed),
-        )
+        super::cancel::steps(parser.index());
+        Some(parsed)
     }
 
     fn is_reserved_for_identifier(&self, keyword: Keyword) -> bool {

@@ -1,7 +1,7 @@
 //! Subscripts in what SET and INSERT assign to: `sqlparser` knows names with dots there. Subscripts become one more part of the
 //! name, a marker with their text: `a[1][2].b` is read as `a.⟨[1][2]⟩.b`.
 
-use super::cancel::goes_on;
+use super::cancel::pass_step;
 use super::conflict::closing;
 use super::lexer::{end_of, offset_of};
 use super::rewrite::{is_paren, mark, mark_of, word_at};
@@ -22,7 +22,8 @@ pub fn subscripts_of(part: &Ident) -> Result<Option<Vec<AccessExpr>>> {
 
 /// Rewrites the assignments that begin at `at`.
 pub(super) fn rewrite(text: &str, tokens: &mut Vec<TokenWithSpan>, mut at: usize) {
-    while goes_on(tokens.len()) {
+    loop {
+        pass_step(tokens.len());
         if is_assigned_list(tokens, at) {
             rewrite_names(text, tokens, at);
         } else if is_assigned(text, tokens, at) {
@@ -70,7 +71,8 @@ pub(super) fn rewrite_columns(text: &str, tokens: &mut Vec<TokenWithSpan>, mut a
 
 /// Rewrites the list of names after the parenthesis at `at`.
 fn rewrite_names(text: &str, tokens: &mut Vec<TokenWithSpan>, mut at: usize) {
-    while goes_on(tokens.len()) {
+    loop {
+        pass_step(tokens.len());
         at = rewrite_name(text, tokens, at + 1);
         if !matches!(tokens.get(at).map(|t| &t.token), Some(Token::Comma)) {
             return;
@@ -80,7 +82,8 @@ fn rewrite_names(text: &str, tokens: &mut Vec<TokenWithSpan>, mut at: usize) {
 
 /// Rewrites a name with fields and subscripts; where it ends.
 fn rewrite_name(text: &str, tokens: &mut Vec<TokenWithSpan>, mut at: usize) -> usize {
-    while matches!(tokens.get(at).map(|t| &t.token), Some(Token::Word(_))) && goes_on(tokens.len()) {
+    while matches!(tokens.get(at).map(|t| &t.token), Some(Token::Word(_))) {
+        pass_step(tokens.len());
         at += 1;
         if let Some((end, written)) = subscripts_at(text, tokens, at) {
             let span = tokens[at].span;

@@ -18,7 +18,8 @@ pub(super) struct Fault {
 pub(super) fn first_fault(tokens: &[TokenWithSpan]) -> Option<Fault> {
     let form = Form { tokens };
     let plain = |at| Fault { at, error: None };
-    let faults = (0..tokens.len()).take_while(|_| super::cancel::goes_on(tokens.len())).filter_map(|at| {
+    let faults = (0..tokens.len()).filter_map(|at| {
+        super::cancel::pass_step(tokens.len());
         let labelled = at > 0 && (form.is(at - 1, &Token::Period) || form.word(at - 1) == "as");
         if labelled {
             None

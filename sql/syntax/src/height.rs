@@ -18,6 +18,8 @@ const BRACKET_BYTES: usize = 64 << 10;
 #[derive(Default)]
 struct Group {
     is_case: bool,
+    /// Whether a comma here joins two items of FROM.
+    is_in_from: bool,
     /// The set operations and joins so far. Commas do not end their chains.
     queries: usize,
     /// The operators of the current item of a list, and the highest group inside that item.
@@ -68,7 +70,7 @@ impl Groups {
 /// Fails with 54001 if the tree of these tokens might not fit the stack.
 pub(super) fn check(tokens: &[TokenWithSpan]) -> Result<()> {
     let mut groups = Groups::default();
-    let mut follows_operand = false;
+    let (mut follows_operand, mut follows_distinct) = (false, false);
     for TokenWithSpan { token, .. } in tokens {
         let is_in_case = groups.current.is_case && follows_operand;
         match token {
@@ -84,6 +86,10 @@ pub(super) fn check(tokens: &[TokenWithSpan]) -> Result<()> {
             Token::Comma | Token::SemiColon => {
                 groups.close_cases();
                 groups.current.end_item();
+                groups.current.is_in_from &= *token == Token::Comma;
+                if groups.current.is_in_from {
+                    groups.current.queries += QUERY_BYTES;
+                }
             }
             Token::Word(word) => match word.keyword {
                 Keyword::CASE => groups.open(true)?,
@@ -92,6 +98,14 @@ pub(super) fn check(tokens: &[TokenWithSpan]) -> Result<()> {
                 Keyword::UNION | Keyword::INTERSECT | Keyword::EXCEPT | Keyword::JOIN => {
                     groups.current.queries += QUERY_BYTES;
                 }
+                Keyword::FROM => groups.current.is_in_from |= !follows_distinct,
+                Keyword::SELECT
+                | Keyword::VALUES
+                | Keyword::WHERE
+                | Keyword::GROUP
+                | Keyword::WINDOW
+                | Keyword::ORDER
+                | Keyword::RETURNING => groups.current.is_in_from = false,
                 _ if is_infix_word(word) => groups.current.operators += OPERATOR_BYTES,
                 _ => {}
             },
@@ -99,6 +113,7 @@ pub(super) fn check(tokens: &[TokenWithSpan]) -> Result<()> {
             _ => groups.current.operators += OPERATOR_BYTES,
         }
         follows_operand = ends_operand(token);
+        follows_distinct = matches!(token, Token::Word(word) if word.keyword == Keyword::DISTINCT);
     }
     while !groups.around.is_empty() {
         groups.close();

@@ -57,7 +57,7 @@ fn read(text: &str, takes_names: bool, escapes: bool) -> Result<Vec<TokenWithSpa
     let mut lexer = Lexer { text, bytes: text.as_bytes(), at: 0, out, takes_names, escapes };
     while lexer.step()? {
         sql_types::memory::check()?;
-        super::cancel::step()?;
+        super::cancel::steps(1);
         if lexer.out.len() == lexer.out.capacity() {
             // While the vector moves, it is in memory twice.
             let _memory = sql_types::memory::reserve(size_of_val(lexer.out.as_slice()))?;

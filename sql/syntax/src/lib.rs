@@ -1,7 +1,7 @@
 //! Text to syntax: the `sqlparser` crate under our own dialect, and the statements it does not know.
 //!
 //! - `lexer`: PostgreSQL's lexical rules; names arrive folded, spans are byte offsets.
-//! - `split`: cuts a query string into statements and sends each to its parser. `cancel` stops them.
+//! - `split`: cuts a query string into statements and sends each to its parser. `cancel` has their checkpoints.
 //! - `height`: refuses tokens whose tree would not fit the stack.
 //! - `rewrite`: clauses that `sqlparser` does not read, in a form that it does; `only`: ONLY; `locking`: FOR UPDATE and
 //!   its relatives among them.
@@ -58,7 +58,6 @@ pub mod verbatim;
 pub mod words;
 pub mod xml;
 
-pub use cancel::cancellable;
 pub use conflict::{ConflictElement, conflict_element};
 pub use cursor::Cursor;
 pub use ddl::DdlStatement;

@@ -39,7 +39,8 @@ pub(super) fn rewrite(tokens: &mut Vec<TokenWithSpan>) {
     }
     let (mut place, mut around) = (TokenContext::default(), vec![]);
     let (mut at, mut is_table) = (0, false);
-    while at < tokens.len() && super::cancel::goes_on(tokens.len()) {
+    while at < tokens.len() {
+        super::cancel::pass_step(tokens.len());
         if is_table {
             bare_name(tokens, at);
         }

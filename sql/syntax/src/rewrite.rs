@@ -110,7 +110,8 @@ pub(super) fn rewritten(text: &str, mut tokens: Vec<TokenWithSpan>) -> Vec<Token
     only::rewrite(&mut tokens);
     let mut open: Vec<usize> = vec![];
     let mut i = 0;
-    while i < tokens.len() && super::cancel::goes_on(tokens.len()) {
+    while i < tokens.len() {
+        super::cancel::pass_step(tokens.len());
         match tokens[i].token {
             Token::LParen => {
                 grouping::enclose_key(&mut tokens, &open, i);

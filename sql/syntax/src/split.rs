@@ -42,7 +42,7 @@ pub fn parse(text: &str) -> Result<Vec<Statement>> {
         let own: Vec<TokenWithSpan> = rest.by_ref().take(length).collect();
         let end = rest.next().and_then(|semicolon| offset_of(semicolon.span)).unwrap_or(text.len());
         if !own.is_empty() {
-            cancel::step()?;
+            cancel::steps(1);
             statements.push(whole(&text, own, end)?);
         }
     }
@@ -187,7 +187,7 @@ fn run_parser<T>(
     read: impl FnOnce(&mut Parser<'_>) -> Result<T, ParserError>,
 ) -> Result<(T, usize)> {
     let _memory = sql_types::memory::reserve(tokens.len() * TOKEN_BYTES)?;
-    cancel::step()?;
+    cancel::steps(1);
     height::check(input)?;
     let dialect = PhantomDialect;
     let mut parser = Parser::new(&dialect)

@@ -145,9 +145,8 @@ fn name_items(tokens: &mut Vec<TokenWithSpan>, first: usize, end: usize) {
         top_level(tokens, first, end).filter(|at| tokens[*at].token == Token::Comma).collect();
     commas.insert(0, first - 1);
     commas.push(end);
-    // From the last one on, so that the positions before it stay.
-    let length = tokens.len();
-    for item in commas.windows(2).rev().take_while(|_| super::cancel::goes_on(length)) {
+    let mut named = Vec::with_capacity(end - first + 2 * commas.len());
+    for item in commas.windows(2) {
         let (start, mut stop) = (item[0] + 1, item[1]);
         let span = tokens[start].span;
         let mut name = Token::Word(Word { value: "null".into(), quote_style: None, keyword: Keyword::NULL });
@@ -156,13 +155,16 @@ fn name_items(tokens: &mut Vec<TokenWithSpan>, first: usize, end: usize) {
             && let Token::Word(label) = &tokens[stop - 1].token
         {
             name = Token::SingleQuotedString(label.value.clone());
-            tokens.drain(stop - 2..stop);
             stop -= 2;
         }
         if stop > start {
-            tokens.splice(start..start, [name, Token::Comma].map(|token| TokenWithSpan::new(token, span)));
+            named.extend([name, Token::Comma].map(|token| TokenWithSpan::new(token, span)));
         }
+        named.extend_from_slice(&tokens[start..stop]);
+        // This is the comma, or the closing parenthesis.
+        named.push(tokens[item[1]].clone());
     }
+    tokens.splice(first..=end, named);
 }
 
 /// `value, version …, standalone …`.

@@ -18,6 +18,11 @@ use sql_types::types::{Datum, TypeRef, order};
 use sql_types::{Oid, Result};
 use std::sync::Arc;
 
+/// DataFusion takes time in the square of an expression's depth, so a longer AND or OR becomes a balanced tree.
+const MAX_CHAINED_OPERANDS: usize = 32;
+/// An AND or OR of more operands is kept from DataFusion's optimizer altogether.
+const MAX_NATIVE_OPERANDS: usize = 2048;
+
 impl Lowerer {
     /// An expression over the columns of `scope`.
     pub(super) fn expr(&self, e: &Expr, scope: &Scope) -> Result<DfExpr> {
@@ -47,7 +52,11 @@ impl Lowerer {
         Ok(match &e.kind {
             ExprKind::Column(column) => Some(DfExpr::Column(scope.get(*column)?.column.clone())),
             ExprKind::Const(value) => Some(DfExpr::Literal(scalar(value, e.ty.oid)?, None)),
-            ExprKind::And(items) | ExprKind::Or(items) if has_two_lists(items) => None,
+            ExprKind::And(items) | ExprKind::Or(items)
+                if items.len() > MAX_NATIVE_OPERANDS || has_two_lists(items) =>
+            {
+                None
+            }
             ExprKind::And(items) | ExprKind::Or(items) => {
                 let mut all = vec![];
                 for item in items {
@@ -55,8 +64,8 @@ impl Lowerer {
                     all.push(item);
                 }
                 match e.kind {
-                    ExprKind::And(_) => all.into_iter().reduce(DfExpr::and),
-                    _ => all.into_iter().reduce(DfExpr::or),
+                    ExprKind::And(_) => joined(all, DfExpr::and),
+                    _ => joined(all, DfExpr::or),
                 }
             }
             ExprKind::Case { operand: None, arms, otherwise } if !is_deep(e) => {
@@ -274,7 +283,7 @@ impl Lowerer {
     }
 
     /// The whole tree as one function of the columns it reads.
-    fn function(&self, e: &Expr, scope: &Scope) -> Result<DfExpr> {
+    pub(super) fn function(&self, e: &Expr, scope: &Scope) -> Result<DfExpr> {
         let columns = columns_of(e);
         let mut args = vec![];
         let mut types = vec![];
@@ -293,6 +302,15 @@ impl Lowerer {
             row_function(RowSource { expr: e.clone(), columns, args: types, volatile }, &self.env)?;
         Ok(Arc::new(function).call(args))
     }
+}
+
+/// The AND or OR of operands that cannot fail.
+fn joined(mut operands: Vec<DfExpr>, join: fn(DfExpr, DfExpr) -> DfExpr) -> Option<DfExpr> {
+    if operands.len() <= MAX_CHAINED_OPERANDS {
+        return operands.into_iter().reduce(join);
+    }
+    let right = operands.split_off(operands.len() / 2);
+    Some(join(joined(operands, join)?, joined(right, join)?))
 }
 
 /// The columns that an expression reads, each once.

@@ -2,6 +2,7 @@
 
 mod rollup;
 
+use super::builder::{aggregate, project};
 use super::input_order::{lists, shows_order};
 use super::simpler_groups::{has_one_scale, simplify};
 use super::subquery::{innermost_calls, replace_calls};
@@ -31,8 +32,11 @@ use sql_plan::plan::{CallOrder, conjuncts_of, has_volatile};
 use sql_runtime::resources::error::from_df;
 use sql_types::registry::Registry;
 use sql_types::types::{Datum, TypeRef};
-use sql_types::{Oid, Result, SqlError};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
+
+/// DataFusion finds a column by comparing all names, so its time for a plan grows with the square of the calls.
+const MAX_CALLS: usize = 4096;
 
 impl Lowerer {
     /// One row a group. What is above reads grouping expressions and aggregates as columns.
@@ -54,6 +58,10 @@ impl Lowerer {
             });
             Ok(())
         })?;
+        if calls.len() > MAX_CALLS {
+            let message = format!("a query can have at most {MAX_CALLS} different aggregate calls");
+            return Err(SqlError::new(SqlState::TOO_MANY_COLUMNS, message));
+        }
         for (call, _) in &mut calls {
             rel = self.volatile_filter(rel, call.filter.as_mut())?;
         }
@@ -61,10 +69,11 @@ impl Lowerer {
         let mut args: Vec<Expr> = calls.iter().flat_map(|(call, _)| argument_exprs(call)).collect();
         let prints = keys.iter().map(fingerprint).collect::<Result<Vec<_>>>()?;
         let key_count = keys.len();
+        let max_key_nodes = keys.iter().map(|key| key.size().1).max().unwrap_or(0);
         keys.append(&mut args);
         let mut rel = self.subqueries(rel, &mut keys)?;
         let args = keys.split_off(key_count);
-        let loose = loose_columns(query, &prints)?;
+        let loose = loose_columns(query, &prints, max_key_nodes)?;
         let is_rolled_up = query.grouping_sets.as_ref().is_some_and(|sets| sets.len() > 1)
             && !keys.is_empty()
             && loose.is_empty()
@@ -91,7 +100,7 @@ impl Lowerer {
             made.groupings.push((fingerprint(&e)?, meaning));
         }
         made.prints = prints;
-        self.replace_grouped(query, &made, &known)?;
+        self.replace_grouped(query, &made, &known, max_key_nodes)?;
         let Some(having) = query.having.take() else { return Ok(rel) };
         let conjuncts: Vec<Expr> = conjuncts_of(&having).into_iter().cloned().collect();
         self.filter(rel, &conjuncts)
@@ -105,7 +114,7 @@ impl Lowerer {
         let mut columns: Vec<DfExpr> = plan.schema().columns().into_iter().map(DfExpr::Column).collect();
         columns.push(self.expr(filter, &scope)?.alias(&name));
         *filter = self.made(&name, filter.ty, &mut scope);
-        let plan = LogicalPlanBuilder::from(plan).project(columns).and_then(LogicalPlanBuilder::build);
+        let plan = project(plan, columns).and_then(LogicalPlanBuilder::build);
         Ok(Rel { plan: plan.map_err(from_df)?, scope })
     }
 
@@ -192,11 +201,10 @@ impl Lowerer {
                 }
             }
         }
-        let mut builder = LogicalPlanBuilder::from(rel.plan);
         if input.is_empty() {
             input.push(lit(true).alias(self.name("x")));
         }
-        builder = builder.project(input).map_err(from_df)?;
+        let mut builder = project(rel.plan, input).map_err(from_df)?;
         if outputs.is_empty() && group.is_empty() {
             outputs.push(native(&count_udaf(), vec![lit(1i64)], false, None).alias(self.name("x")));
         }
@@ -206,7 +214,7 @@ impl Lowerer {
             builder = builder.aggregate(finer, Vec::<DfExpr>::new()).map_err(from_df)?;
             outputs = vec![count];
         }
-        let plan = builder.aggregate(group, outputs).and_then(LogicalPlanBuilder::build).map_err(from_df)?;
+        let plan = aggregate(builder, group, outputs).and_then(LogicalPlanBuilder::build).map_err(from_df)?;
         Ok((Rel { plan, scope }, made))
     }
 
@@ -324,9 +332,13 @@ impl Lowerer {
         query: &mut Query,
         made: &Made,
         known: &FxHashMap<String, usize>,
+        max_key_nodes: usize,
     ) -> Result<()> {
         query.for_each_output(&mut |e| {
             rewrite::replace(e, &mut |e| {
+                if !is_group_call(e) && is_larger(e, max_key_nodes) {
+                    return Ok(None);
+                }
                 let print = fingerprint(e)?;
                 if let ExprKind::Aggregate(_) = &e.kind {
                     let at =
@@ -406,9 +418,9 @@ impl Lowerer {
             input.push(lit(true).alias(&same));
             group.push(column(&same));
         }
-        let builder = builder.project(input).map_err(from_df)?;
-        let builder = builder.aggregate(group, outputs).map_err(from_df)?;
-        builder.project(last).map_err(from_df)
+        let builder = project(builder, input).map_err(from_df)?;
+        let builder = aggregate(builder, group, outputs).map_err(from_df)?;
+        project(builder, last).map_err(from_df)
     }
 }
 
@@ -492,14 +504,35 @@ fn argument_exprs(call: &Aggregate) -> impl Iterator<Item = Expr> {
     values.map(|e| under_filter(e, call.filter.as_ref())).chain(call.filter.clone())
 }
 
+fn is_group_call(e: &Expr) -> bool {
+    matches!(e.kind, ExprKind::Aggregate(_) | ExprKind::Grouping(_))
+}
+
+/// Whether an expression has more than `max` nodes. It counts no further, which spares a large output a fingerprint at each level.
+fn is_larger(e: &Expr, max: usize) -> bool {
+    fn count(e: &Expr, left: &mut usize) {
+        if *left > 0 {
+            *left -= 1;
+            e.for_each_child(&mut |child| count(child, left));
+        }
+    }
+    let mut left = max + 1;
+    count(e, &mut left);
+    left == 0
+}
+
 /// Columns read outside aggregates that are no grouping expression: the primary key determines them.
-fn loose_columns(query: &mut Query, keys: &[String]) -> Result<Vec<(ColumnRef, TypeRef)>> {
+fn loose_columns(
+    query: &mut Query,
+    keys: &[String],
+    max_key_nodes: usize,
+) -> Result<Vec<(ColumnRef, TypeRef)>> {
     let mut found: Vec<(ColumnRef, TypeRef)> = vec![];
     query.for_each_output(&mut |e| {
         let mut copy = e.clone();
         rewrite::replace(&mut copy, &mut |e| {
-            let covered = matches!(e.kind, ExprKind::Aggregate(_) | ExprKind::Grouping(_))
-                || keys.contains(&fingerprint(e)?);
+            let covered =
+                is_group_call(e) || (!is_larger(e, max_key_nodes) && keys.contains(&fingerprint(e)?));
             Ok(covered.then(|| Expr::constant(Datum::Null, e.ty)))
         })?;
         rewrite::expr(&mut copy, 0, &mut |e, depth| {

@@ -1,6 +1,7 @@
 //! From a query's rows or groups to its result, in PostgreSQL's order: select list, DISTINCT, ORDER BY, DISTINCT ON, the volatile and
 //! set-returning part of a sorted select list, row locks, OFFSET and LIMIT.
 
+use super::builder::project;
 use super::input_order::ONE_BATCH;
 use super::locking::Marked;
 use super::{Lowered, Lowerer, PlanColumn, Rel, Scope, column, has_running_limit};
@@ -84,8 +85,8 @@ impl Lowerer {
             out = self.complete(out, after_limit)?;
         }
         let columns: Vec<PlanColumn> = list.visible.iter().map(|at| out.columns[*at].clone()).collect();
-        let plan =
-            out.rows.project(columns.iter().map(|c| column(&c.name))).and_then(LogicalPlanBuilder::build);
+        let plan = project(out.rows, columns.iter().map(|c| column(&c.name)).collect())
+            .and_then(LogicalPlanBuilder::build);
         Ok(Lowered {
             plan: plan.map_err(from_df)?,
             columns,

@@ -1,12 +1,13 @@
 //! Window functions: a sort by partition and order, then the operator that computes the calls.
 
+use super::builder::project;
 use super::{Lowerer, Rel, column};
 use crate::aggregate::kernel_of;
 use crate::key::key_expr;
 use crate::leaf::PlanColumn;
 use crate::unary::Work;
 use datafusion::common::Column;
-use datafusion::logical_expr::{Expr as DfExpr, LogicalPlanBuilder, SortExpr};
+use datafusion::logical_expr::{Expr as DfExpr, SortExpr};
 use sql_catalog::ir::{Expr, ExprKind, Query, WindowCall, WindowSpec, rewrite};
 use sql_plan::expr::compile;
 use sql_plan::plan::window::{DistinctCall, WindowWork};
@@ -25,7 +26,7 @@ impl Lowerer {
         }
         let mut values = vec![];
         for calls in calls.chunk_by(|a, b| a.call.window == b.call.window) {
-            // DataFusion walks the whole plan for each column that a step passes on.
+            // Each step passes on the columns of all those before it.
             self.env.cancel.check_with_deadline()?;
             rel = self.window(rel, &query.windows[calls[0].call.window as usize], calls, &mut values)?;
         }
@@ -55,7 +56,7 @@ impl Lowerer {
         for (e, c) in exprs.iter().zip(&columns) {
             projected.push(self.expr(e, &rel.scope)?.alias(&c.name));
         }
-        let mut builder = LogicalPlanBuilder::from(rel.plan).project(projected).map_err(from_df)?;
+        let mut builder = project(rel.plan, projected).map_err(from_df)?;
         let sort = columns[..work.keys()].iter().enumerate().map(|(i, c)| {
             let by = i.checked_sub(spec.partition_by.len()).map(|at| &spec.order_by[at]);
             let (descending, nulls_first) = by.map_or((false, false), |k| (k.descending, k.nulls_first));

@@ -6,11 +6,12 @@
 //!
 //! A statement within the limit can still take long to bind, so the budget also reports its work to `interrupt`.
 
+use super::Binder;
 use sql_catalog::ir::{Expr, Query};
 use sql_types::{Result, SqlError, SqlState, interrupt};
 use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicBool, AtomicUsize};
 
 /// Any statement may have this many nodes.
 const BASE_NODES: usize = 200_000;
@@ -21,22 +22,38 @@ const EXPRESSION_COST: usize = 64;
 
 /// Columns have numbers of 16 bits, and a query can have those of two lists, such as its outputs and its sort keys.
 const MAX_LIST_ENTRIES: usize = 16_000;
-/// As in PostgreSQL.
-const MAX_FUNCTION_COLUMNS: usize = 1664;
+/// As in PostgreSQL, for the outputs of a query or a table function. The batch executor plans in time that grows with their square.
+const MAX_COLUMNS: usize = 1664;
+
+/// Counts an expression, a window or an item of FROM that is about to be bound.
+pub(super) fn checkpoint() {
+    interrupt::checkpoint(EXPRESSION_COST);
+}
 
 /// Fails with 54011 if the entries of a list are too many to become columns.
 pub(super) fn check_entries(lists: &str, entries: usize) -> Result<()> {
-    if entries > MAX_LIST_ENTRIES {
-        let message = format!("{lists} can have at most {MAX_LIST_ENTRIES} entries");
+    check_length(lists, entries, MAX_LIST_ENTRIES)
+}
+
+fn check_length(lists: &str, entries: usize, max: usize) -> Result<()> {
+    if entries > max {
+        let message = format!("{lists} can have at most {max} entries");
         return Err(SqlError::new(SqlState::TOO_MANY_COLUMNS, message));
     }
     Ok(())
 }
 
+impl Binder<'_> {
+    /// Fails with 54011 if a query has too many outputs or distinct keys. A stored definition was checked when it was created.
+    pub(super) fn check_targets(&self, entries: usize) -> Result<()> {
+        check_length("target lists", entries, if self.is_stored() { MAX_LIST_ENTRIES } else { MAX_COLUMNS })
+    }
+}
+
 /// Fails with 54011 if a table function, or several side by side, have too many columns.
 pub(super) fn check_function_columns(columns: usize) -> Result<()> {
-    if columns > MAX_FUNCTION_COLUMNS {
-        let message = format!("functions in FROM can return at most {MAX_FUNCTION_COLUMNS} columns");
+    if columns > MAX_COLUMNS {
+        let message = format!("functions in FROM can return at most {MAX_COLUMNS} columns");
         return Err(SqlError::new(SqlState::TOO_MANY_COLUMNS, message));
     }
     Ok(())
@@ -50,7 +67,6 @@ pub(super) struct Budget(Arc<Counts>);
 struct Counts {
     nodes: AtomicUsize,
     longest_text: AtomicUsize,
-    is_cancellable: AtomicBool,
 }
 
 impl Budget {
@@ -62,15 +78,6 @@ impl Budget {
     pub(super) fn for_text(&self, text: &str) -> Budget {
         self.0.longest_text.fetch_max(text.len(), Relaxed);
         self.clone()
-    }
-
-    pub(super) fn allow_cancel(&self) {
-        self.0.is_cancellable.store(true, Relaxed);
-    }
-
-    /// Counts an expression or an item of FROM that is about to be bound. Fails with 57014 soon after a cancel, if that is allowed.
-    pub(super) fn check_cancel(&self) -> Result<()> {
-        if self.0.is_cancellable.load(Relaxed) { interrupt::check(EXPRESSION_COST) } else { Ok(()) }
     }
 
     pub(super) fn spent(&self) -> usize {

@@ -34,7 +34,7 @@ impl Binder<'_> {
     pub(super) fn expr(&mut self, tree: &ast::Expr) -> Result<Expr> {
         sql_types::stack::check()?;
         sql_types::memory::check()?;
-        self.budget.check_cancel()?;
+        super::budget::checkpoint();
         match tree {
             ast::Expr::Value(v) => self.value(&v.value, false, offset_of(v.span)),
             ast::Expr::Identifier(name) => self.identifier(name),

@@ -36,7 +36,7 @@ impl Binder<'_> {
     }
 
     fn factor(&mut self, factor: &TableFactor) -> Result<FromItem> {
-        self.budget.check_cancel()?;
+        super::budget::checkpoint();
         sql_types::stack::check()?;
         match factor {
             TableFactor::Table { args: Some(args), name, alias, with_ordinality, .. } => {

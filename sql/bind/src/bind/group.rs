@@ -5,7 +5,6 @@ pub(super) mod split;
 
 use super::Binder;
 use super::aggregate::{aggregate_level, find_aggregate};
-use super::budget::check_entries;
 use super::coerce::place;
 use super::scope::{Clause, Level};
 use super::walk::{children, find, has_subquery, same};
@@ -169,7 +168,8 @@ impl Binder<'_> {
             positions.push(known.unwrap_or(groups.len()) as u32);
             if known.is_none() {
                 groups.push(expr);
-                check_entries("GROUP BY", groups.len())?;
+                let entries = groups.len();
+                self.check_targets(entries)?;
             }
         }
         Ok(positions)

@@ -82,6 +82,7 @@ impl Binder<'_> {
             let key = self.sort_key(expr, &key.options)?;
             if !bound.iter().any(|k: &SortKey| same(&k.expr, &key.expr)) {
                 bound.push(key);
+                self.check_targets(bound.len())?;
             }
         }
         self.level().query.order_by = bound;

@@ -171,7 +171,8 @@ impl Binder<'_> {
                 }
             }
         }
-        check_entries("target lists", self.level().query.targets.len())
+        let entries = self.level().query.targets.len();
+        self.check_targets(entries)
     }
 
     /// `(row).*`.

@@ -77,8 +77,7 @@ pub(super) fn bind_noted(
     let mut binder = Binder::new(catalog, search_path, session, params, &statement.text);
     binder.names = Naming::Noted(RefCell::default());
     binder.is_unread = is_unread;
-    binder.budget.allow_cancel();
-    let definition = binder.definition(tree, rule)?;
+    let definition = sql_types::interrupt::abortable(|| binder.definition(tree, rule))?;
     let Naming::Noted(noted) = binder.names else { return Err(SqlError::internal("names not noted")) };
     let mut stored = noted.into_inner();
     stored.text = statement.text[statement.range.clone()].to_owned();

@@ -52,6 +52,7 @@ pub(super) fn has_subquery(expr: &Expr) -> bool {
 
 /// Equal but for positions in the text.
 pub fn same(a: &Expr, b: &Expr) -> bool {
+    sql_types::interrupt::checkpoint(1);
     let (a, b) = (without_base_cast(a), without_base_cast(b));
     if let (ExprKind::Subquery(left), ExprKind::Subquery(right)) = (&a.kind, &b.kind)
         && left.id != right.id

@@ -100,7 +100,7 @@ impl Binder<'_> {
     /// The WINDOW clause: each name in order, seen by those after it.
     pub(super) fn named_windows(&mut self, windows: &[ast::NamedWindowDefinition]) -> Result<()> {
         for ast::NamedWindowDefinition(name, definition) in windows {
-            self.budget.check_cancel()?;
+            super::budget::checkpoint();
             let at = offset_of(name.span);
             if self.level().windows.iter().any(|(n, _)| *n == name.value) {
                 let message = format!("window \"{}\" is already defined", name.value);

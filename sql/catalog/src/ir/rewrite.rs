@@ -4,13 +4,14 @@ mod guarded;
 
 pub use guarded::{GuardedSubquery, take_guarded, take_subquery};
 
+use super::walk::NODE_COST;
 use crate::ir::{
     CteBody, Distinct, Expr, ExprKind, FrameBound, FrameRange, FromItem, FromKind, Query, SubqueryId,
     SubqueryKind, Subscript,
 };
 use rustc_hash::FxHashMap;
 use sql_types::types::Datum;
-use sql_types::{Result, SqlError};
+use sql_types::{Result, SqlError, interrupt};
 
 /// Called for every expression, operands first, with the number of queries between it and the start.
 pub type Change<'f> = &'f mut dyn FnMut(&mut Expr, u16) -> Result<()>;
@@ -29,6 +30,7 @@ pub fn expr(e: &mut Expr, depth: u16, change: Change<'_>) -> Result<()> {
 /// Changes every expression of a query; `depth` is that of the query's own expressions.
 pub fn query(q: &mut Query, depth: u16, change: Change<'_>) -> Result<()> {
     sql_types::stack::check()?;
+    interrupt::checkpoint(NODE_COST + q.ranges.len());
     for cte in &mut q.ctes {
         match &mut cte.body {
             CteBody::Query(body) => query(body, depth + 1, change)?,
@@ -194,6 +196,7 @@ fn all<'e>(exprs: impl Iterator<Item = &'e mut Expr>, depth: u16, change: Change
 
 /// The direct operands, changeable. A flat match: every kind appears once.
 pub fn children(e: &mut Expr, visit: &mut dyn FnMut(&mut Expr) -> Result<()>) -> Result<()> {
+    interrupt::checkpoint(NODE_COST);
     match &mut e.kind {
         ExprKind::Const(_)
         | ExprKind::Column(_)

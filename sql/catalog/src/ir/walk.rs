@@ -1,11 +1,16 @@
 //! Walks over the typed tree: an expression's operands, a query's expressions and queries.
+//!
+//! Each node is a checkpoint of `interrupt`, so a cancel stops a pass however often it walks the tree.
 
-use sql_types::Result;
+use sql_types::{Result, interrupt};
 
 use super::{
     Bound, ConflictAction, CteBody, Distinct, Expr, ExprKind, FrameBound, FrameRange, FromItem, FromKind,
     InsertSource, MergeAction, Modify, ModifyKind, Query, SubqueryKind, Subscript,
 };
+
+/// What the visit of a node costs, in the steps of `interrupt`.
+pub(super) const NODE_COST: usize = 8;
 
 impl Expr {
     /// Calls `visit` on this expression and every expression below it, outside subqueries.
@@ -39,6 +44,7 @@ impl Expr {
 
     /// The direct operands, in order. A flat match: every kind appears once.
     pub fn for_each_child<'e>(&'e self, visit: &mut dyn FnMut(&'e Expr)) {
+        interrupt::checkpoint(NODE_COST);
         match &self.kind {
             ExprKind::Const(_)
             | ExprKind::Column(_)
@@ -156,6 +162,7 @@ impl Query {
 
     /// This query and every query inside it, with the number of queries around each.
     pub fn for_each_query<'q>(&'q self, depth: u16, visit: &mut dyn FnMut(&'q Query, u16)) {
+        interrupt::checkpoint(NODE_COST + self.ranges.len());
         visit(self, depth);
         for cte in &self.ctes {
             match &cte.body {

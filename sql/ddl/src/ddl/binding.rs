@@ -10,20 +10,21 @@ use sql_runtime::access::ExecContext;
 use sql_syntax::words::{ObjectKind, Privileges};
 use sql_types::registry::Registry;
 use sql_types::types::TypeRef;
-use sql_types::{Oid, Result, SqlError, SqlState};
+use sql_types::{Oid, Result, SqlError, SqlState, interrupt};
 
-/// Runs `bind` with what binding inside DDL sees; there are no parameters.
+/// Runs `bind` with what binding inside DDL sees; there are no parameters. A cancel stops it, so the caller must not ignore 57014.
 pub(super) fn with_binder<T>(
     cx: &ExecContext<'_>,
     bind: impl FnOnce(&mut BindContext<'_>) -> Result<T>,
 ) -> Result<T> {
     let mut params = ParamTypes::declared(&[]);
-    bind(&mut BindContext {
+    let mut bind_cx = BindContext {
         catalog: cx.txn.catalog().snapshot(),
         search_path: &cx.info.search_path,
         session: cx.info,
         params: &mut params,
-    })
+    };
+    interrupt::abortable(|| bind(&mut bind_cx))
 }
 
 /// A column type as the catalog of this transaction knows it.

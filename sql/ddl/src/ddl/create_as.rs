@@ -212,7 +212,7 @@ async fn modify(
     let modify =
         Modify { table, kind, query, returning: vec![], row_checks: vec![], uses: vec![], current_of: None };
     let plans = PlanContext { catalog, info: cx.info.clone() };
-    let (plan, _) = plan_modify(&plans, &modify, Around::default())?;
+    let (plan, _) = sql_types::interrupt::abortable(|| plan_modify(&plans, &modify, Around::default()))?;
     run(cx, plan).await
 }
 

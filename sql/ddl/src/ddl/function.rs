@@ -153,7 +153,7 @@ pub(super) fn described(
 
 /// Rejects a body that cannot run, judging by its text.
 fn check_body(function: &FunctionDescriptor, cx: &mut ExecContext<'_>) -> Result<()> {
-    let program = sql_syntax::cancellable(|| program_of(function, Reading::ToCheck))?;
+    let program = sql_types::interrupt::abortable(|| program_of(function, Reading::ToCheck))?;
     let Some(setting) = extra_check(cx.info, "shadowed_variables") else { return Ok(()) };
     for name in &program.shadowing {
         let message = format!("variable \"{name}\" shadows a previously defined variable");

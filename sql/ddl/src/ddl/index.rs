@@ -259,10 +259,15 @@ pub(super) fn index_column(
         expr = inner;
     }
     let mut resolved = match expr {
-        Expr::Identifier(ident) => plain_column(table, ident)?,
+        Expr::Identifier(ident) => plain_column(table, ident).map_err(|error| {
+            let is_whole_row = matches!(column.column.expr, Expr::Nested(_)) && fold(ident) == table.name;
+            if is_whole_row { SqlError::not_built("an index on a whole row") } else { error }
+        })?,
         expr => {
             let text = granted_text(cx, expr.to_string(), Some(table))?;
-            let bound = bind_stored_expr(cx.txn.catalog().snapshot(), &text, Some(table), None)?;
+            let catalog = cx.txn.catalog().snapshot();
+            let bound =
+                sql_types::interrupt::abortable(|| bind_stored_expr(catalog, &text, Some(table), None))?;
             reject_changing(cx, table, &text, &bound, "expression")?;
             let ty = output_type(&bound);
             if ty.oid == Oid::RECORD {

@@ -292,12 +292,20 @@ fn checked_calls(
     text: &str,
     table: Option<&TableDescriptor>,
 ) -> Result<Vec<(usize, Oid)>> {
-    match with_binder(cx, |bind_cx| functions_called(bind_cx, text, table)) {
+    match unless_cancelled(cx, |bind_cx| functions_called(bind_cx, text, table))? {
         Err(denied) if denied.code() == SqlState::INSUFFICIENT_PRIVILEGE => Err(denied.unplaced()),
         // Only the server may name a function by its OID.
         Err(error) if stored_functions(text).next().is_some() => Err(error.unplaced()),
         called => Ok(called.unwrap_or_default()),
     }
+}
+
+/// As `with_binder`, for a caller that ignores some errors. The outer one is that of a cancel, which has cut the checks short.
+fn unless_cancelled<T>(
+    cx: &ExecContext<'_>,
+    bind: impl FnOnce(&mut sql_bind::bind::BindContext<'_>) -> Result<T>,
+) -> Result<Result<T>> {
+    with_binder(cx, |bind_cx| Ok(bind(bind_cx)))
 }
 
 /// As `stored_text`, of an expression that is computed without rechecking who may call its functions.
@@ -314,7 +322,7 @@ pub(super) fn granted_text(
     }
     let text = with_fixed_meaning(cx, named_by_oid(text, called), TextKind::Value(table, None))?;
     // Binding checks the privileges on what their bodies call.
-    match with_binder(cx, |bind_cx| bind_expr_text(bind_cx, &text, table, None)) {
+    match unless_cancelled(cx, |bind_cx| bind_expr_text(bind_cx, &text, table, None))? {
         Err(denied) if denied.code() == SqlState::INSUFFICIENT_PRIVILEGE => Err(denied),
         _ => Ok(text),
     }

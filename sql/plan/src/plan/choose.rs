@@ -41,7 +41,11 @@ pub(super) enum Reader {
     Cursor,
 }
 
-pub(super) fn plan_query(cx: &PlanContext, mut query: Query, reader: Reader) -> Result<PlanKind> {
+pub(super) fn plan_query(cx: &PlanContext, query: Query, reader: Reader) -> Result<PlanKind> {
+    sql_types::interrupt::abortable(|| choose_plan(cx, query, reader))
+}
+
+fn choose_plan(cx: &PlanContext, mut query: Query, reader: Reader) -> Result<PlanKind> {
     pull_up(&mut query, &cx.catalog, &cx.info)?;
     let executor = executor(&cx.info);
     if executor == "batch" {

@@ -17,7 +17,7 @@ pub fn prepare_cursor(
     statement: &Statement,
     mut types: ParamTypes,
 ) -> Result<Option<(Arc<Plan>, Vec<Oid>)>> {
-    let bound = bind::bind(&mut cx.bind_context(&mut types), statement)?;
+    let bound = sql_types::interrupt::abortable(|| bind::bind(&mut cx.bind_context(&mut types), statement))?;
     let locks = locks_of(&bound);
     let Bound::Query(mut query) = bound else { return Ok(None) };
     let tables = tables_of(&query);

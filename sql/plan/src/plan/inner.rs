@@ -147,7 +147,7 @@ pub(super) fn planned(
     if let Some(planned) = known {
         return Ok(planned);
     }
-    let mut statements = sql_syntax::cancellable(|| sql_syntax::parse(text))?;
+    let mut statements = sql_types::interrupt::abortable(|| sql_syntax::parse(text))?;
     let (Some(given), true) = (statements.pop(), statements.is_empty()) else {
         return Err(SqlError::not_built("several statements in one of PL/pgSQL"));
     };

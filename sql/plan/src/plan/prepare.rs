@@ -12,7 +12,7 @@ use sql_catalog::privilege::need;
 use sql_state::info::SessionInfo;
 use sql_syntax::{Body, Statement};
 use sql_types::types::TypeRef;
-use sql_types::{Oid, Result, SqlError};
+use sql_types::{Oid, Result, SqlError, interrupt};
 use sqlparser::ast::Statement as Tree;
 use std::sync::Arc;
 
@@ -42,11 +42,11 @@ pub fn prepare(cx: &PlanContext, statement: &Statement, params: &[Oid]) -> Resul
 }
 
 /// As `prepare`, with parameters that may have names.
-pub(crate) fn prepare_with(
-    cx: &PlanContext,
-    statement: &Statement,
-    mut types: ParamTypes,
-) -> Result<Arc<Plan>> {
+pub(crate) fn prepare_with(cx: &PlanContext, statement: &Statement, types: ParamTypes) -> Result<Arc<Plan>> {
+    interrupt::abortable(|| bind_and_plan(cx, statement, types))
+}
+
+fn bind_and_plan(cx: &PlanContext, statement: &Statement, mut types: ParamTypes) -> Result<Arc<Plan>> {
     if let Body::Explain(explain) = &statement.body {
         return super::explain::prepare(cx, explain, types);
     }
@@ -67,7 +67,7 @@ pub(crate) fn prepare_with(
             plan_procedure(cx, &statement.text, call, &mut types)?
         }
         Body::Bindable(_) => {
-            let mut bound = bind::bind_cancellable(&mut cx.bind_context(&mut types), statement)?;
+            let mut bound = bind::bind(&mut cx.bind_context(&mut types), statement)?;
             if let Bound::Query(query) = &mut bound {
                 bind::inline_set_functions(&cx.bind_context(&mut types), statement, query)?;
             }

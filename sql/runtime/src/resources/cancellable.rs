@@ -1,4 +1,6 @@
 //! Cancellation of DataFusion's optimizers. All queries share their rules, so the token is kept by the task that plans.
+//!
+//! One rule can take long too. It ends at the next `checkpoint`, which our operators and functions reach when DataFusion looks at them.
 
 use super::error::to_df;
 use datafusion::common::Result as DfResult;
@@ -9,7 +11,10 @@ use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
 use datafusion::physical_optimizer::{PhysicalOptimizerContext, PhysicalOptimizerRule};
 use datafusion::physical_plan::ExecutionPlan;
 use sql_catalog::cancel::CancelToken;
+use sql_types::interrupt;
+use std::future::poll_fn;
 use std::sync::Arc;
+use std::task::Poll;
 
 type LogicalRule = Arc<dyn OptimizerRule + Send + Sync>;
 type PhysicalRule = Arc<dyn PhysicalOptimizerRule + Send + Sync>;
@@ -19,9 +24,24 @@ tokio::task_local! {
     static TOKEN: CancelToken;
 }
 
-/// Makes `check` follow a token while a query is planned.
-pub fn with_token<F: Future>(cancel: CancelToken, planning: F) -> impl Future<Output = F::Output> {
-    TOKEN.scope(cancel, planning)
+/// Makes `check` follow a token while a query is planned, and lets `checkpoint` end the planning.
+pub fn with_token<T>(
+    cancel: CancelToken,
+    planning: impl Future<Output = DfResult<T>>,
+) -> impl Future<Output = DfResult<T>> {
+    let mut planning = Box::pin(TOKEN.scope(cancel, planning));
+    poll_fn(move |cx| {
+        let polled = interrupt::abortable(|| Ok(planning.as_mut().poll(cx)));
+        polled.unwrap_or_else(|error| Poll::Ready(Err(to_df(error))))
+    })
+}
+
+/// As `check`, for a method that DataFusion calls often and that cannot fail.
+#[inline]
+pub fn checkpoint() {
+    /// DataFusion may have compared all columns of a plan with each other since the last call.
+    const CALL_COST: usize = 512;
+    interrupt::checkpoint(CALL_COST);
 }
 
 /// Fails if the query that this task plans has been cancelled or has timed out.

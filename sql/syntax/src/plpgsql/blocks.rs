@@ -69,7 +69,7 @@ impl Compiler<'_> {
         self.depth += 1;
         self.steps(&["end", "exception"])?;
         // The end of a block visits the code of all blocks inside it.
-        crate::cancel::step()?;
+        crate::cancel::steps(1);
         match self.c.take(&["exception"]) {
             true => self.handlers(entry)?,
             false => self.without_region(entry),

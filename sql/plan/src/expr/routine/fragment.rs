@@ -126,7 +126,9 @@ impl Frame {
             return Err(error);
         }
         if is_select {
-            bound.eval_mode = bound.eval_mode(env, sql).unwrap_or_else(EvalMode::Rejected);
+            // A rejection is cached with the routine, and a cancel must not be.
+            let mode = sql_types::interrupt::abortable(|| Ok(bound.eval_mode(env, sql)))?;
+            bound.eval_mode = mode.unwrap_or_else(EvalMode::Rejected);
         }
         Ok(bound)
     }

@@ -106,7 +106,8 @@ impl Signature {
             gives: ReturnKind::Void,
             reading: Reading::ToCheck,
         };
-        let program = sql_syntax::cancellable(|| parse_function(FunctionLanguage::PlPgSql, body, &header))?;
+        let program =
+            sql_types::interrupt::abortable(|| parse_function(FunctionLanguage::PlPgSql, body, &header))?;
         let result = ResultSpec {
             typed: Typed::plain(TypeRef::of(Oid::VOID)),
             variables: vec![],

@@ -6,7 +6,7 @@ mod number;
 use super::{Expr, Operator, Path, Step};
 use crate::types::Numeric;
 use crate::types::io::{invalid_syntax, is_space};
-use crate::{Result, SqlError, SqlState};
+use crate::{Result, SqlError, SqlState, interrupt};
 
 /// Deepest nesting of an expression.
 const MAX_DEPTH: usize = 500;
@@ -73,6 +73,7 @@ impl Lexer<'_> {
     fn tokens(mut self) -> Result<Vec<(Token, usize)>> {
         let mut tokens = Vec::new();
         loop {
+            interrupt::checkpoint(1);
             let rest = &self.text[self.at..];
             let trimmed = rest.trim_start_matches(is_space);
             self.at += rest.len() - trimmed.len();
@@ -239,6 +240,7 @@ struct Parser<'t> {
 
 impl Parser<'_> {
     fn peek(&self) -> Option<&Token> {
+        interrupt::checkpoint(1);
         self.tokens.get(self.at).map(|(token, _)| token)
     }
 

@@ -148,6 +148,7 @@ impl<'t> Scanner<'t> {
         self.at += 1;
         self.start_tag();
         while !self.open.is_empty() && self.at < self.text.len() {
+            crate::interrupt::checkpoint(1);
             self.item();
         }
         self.end();
@@ -320,6 +321,7 @@ impl<'t> Scanner<'t> {
 
     /// `false`: the tag cannot go on.
     fn attribute(&mut self, seen: &mut FxHashSet<&'t str>) -> bool {
+        crate::interrupt::checkpoint(1);
         let Some(name) = self.name() else {
             self.fault("error parsing attribute name");
             self.fault("attributes construct error");
