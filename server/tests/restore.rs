@@ -1,6 +1,7 @@
 //! BACKUP, RESTORE and schedules in SQL (`docs/operating/restore.md`).
 
 mod database;
+mod drops;
 mod partition_trees;
 mod schedules;
 mod statements;

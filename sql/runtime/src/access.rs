@@ -13,7 +13,7 @@
 //! - `inner`: statements inside statements, run by the `runner`; `variables`: what goes into a function's body and comes
 //!   out; `security_context`: work with an owner's privileges.
 //! - `subscription`: the progress of subscriptions, and the commands that they send to a publisher.
-//! - `slot_views`: the views of replication slots.
+//! - `slot_views`: the views of replication slots. `drops`: the record of dropped and truncated tables.
 //! - `freshness`: snapshots that see the commits of other nodes. `sequence_batches`: many `nextval` on a gateway.
 
 mod by_distance;
@@ -24,6 +24,7 @@ mod context;
 mod counters;
 pub mod cursor;
 pub mod deferred;
+pub mod drops;
 pub mod freshness;
 pub mod inner;
 pub mod instrument;

@@ -57,6 +57,8 @@ pub struct Restore {
     pub what: Restored,
     pub from: Location,
     pub at: Option<String>,
+    /// A `commit_id` of `pg_drops`. It excludes `at`.
+    pub before_commit: Option<String>,
     /// The id of a backup.
     pub backup: Option<String>,
 }
@@ -126,8 +128,12 @@ fn restore(c: &mut Cursor<'_>) -> Result<Restore> {
         let new_name = c.take(&["as"]).then(|| table_name(c, 2)).transpose()?;
         Restored::Table { database, name, new_name: new_name.map(|(_, name)| name) }
     };
-    let (from, options) = location(c, "from", &["at", "backup"])?;
-    Ok(Restore { what, from, at: options.text("at")?, backup: options.text("backup")? })
+    let (from, options) = location(c, "from", &["at", "before_commit", "backup"])?;
+    let (at, before_commit) = (options.text("at")?, options.text("before_commit")?);
+    if at.is_some() && before_commit.is_some() {
+        return Err(SqlError::new(SqlState::SYNTAX_ERROR, "conflicting or redundant options"));
+    }
+    Ok(Restore { what, from, at, before_commit, backup: options.text("backup")? })
 }
 
 /// A name of so many parts at most, and the database in front of it.

@@ -20,6 +20,7 @@
 //! | progress of a subscription | `table prefix (sid 23) · …` | see `subscription::progress` |
 //! | abandoned storage | `table prefix (sid 4, index 0) · first key bytes` | end of the span |
 //! | unfinished storage, which a running `RESTORE` or load fills | the same with index 1 | the same |
+//! | dropped or truncated tables | `table prefix (sid 4, index 2) · …` | see `access::drops` |
 //!
 //! Objects that all databases share (roles, databases, tablespaces) are stored under database 0. The name row is what makes a
 //! name unique: two transactions that create it conflict on it.
@@ -504,7 +505,12 @@ pub fn abandoned_records() -> Span {
     prefix_span(&table_prefix(ABANDONED, 0))
 }
 
-/// The span that such a record names.
+/// The keys of the records behind `pg_drops`.
+pub fn drop_records() -> Span {
+    prefix_span(&table_prefix(ABANDONED, 2))
+}
+
+/// The span that a record of abandoned storage names.
 pub fn read_abandoned(key: &[u8], row: &[u8]) -> storage::Result<Span> {
     let lo = KeyReader::new(split_table_prefix(key)?.1).read_bytes(ColumnOrder::KEY)?;
     let lo = lo.ok_or(storage::Error::Malformed { what: "record of abandoned storage" })?;

@@ -1,7 +1,7 @@
 //! The rows of relations that are not stored: the tables of `pg_catalog` and `information_schema`, and sequences, which
 //! SQL reads as tables of one row.
 
-use super::{large_object, sequence, slot_views};
+use super::{drops, large_object, sequence, slot_views};
 use crate::node::SqlNode;
 use sql_catalog::catalog::{CatalogSnapshot, VirtualTable, virtual_table_by_oid};
 use sql_state::info::SessionInfo;
@@ -80,6 +80,10 @@ impl CatalogSource<'_> {
         let table = virtual_table_by_oid(relation)
             .ok_or_else(|| SqlError::internal(format!("no catalog table with OID {relation}")))?;
         if let Some(rows) = super::subscription::rows(self, table).await? {
+            return Ok(Arc::new(CatalogRows::new(rows, &table.row_columns)));
+        }
+        if table.name == "pg_drops" {
+            let rows = Box::pin(drops::rows(self, table)).await?;
             return Ok(Arc::new(CatalogRows::new(rows, &table.row_columns)));
         }
         let stored = match Box::pin(slot_views::rows(self, table)).await? {

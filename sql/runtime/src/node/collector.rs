@@ -7,6 +7,7 @@
 //! that reaches into an unavailable range stays until that returns, and the rest of the span is erased meanwhile.
 
 use super::SqlNode;
+use crate::access::drops;
 use parking_lot::Mutex;
 use sql_catalog::catalog::store;
 use sql_catalog::txn_error;
@@ -129,5 +130,6 @@ async fn erase_abandoned(node: &SqlNode, erased: &Mutex<SpanSet>) -> Result<()> 
     let mut txn = db.begin(TxnOptions::default());
     keys.into_iter().for_each(|key| txn.delete(key));
     txn.commit().await.map_err(txn_error)?;
-    Ok(())
+    // Each recorded drop abandons storage, so no other round has anything to trim.
+    drops::trim(db).await
 }

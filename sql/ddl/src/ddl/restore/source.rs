@@ -17,6 +17,7 @@ use sql_syntax::backup::{Restore, Restored};
 use sql_types::types::{Datum, TypeRef};
 use sql_types::{Oid, Result, SqlError, SqlState};
 use std::collections::{HashMap, HashSet};
+use storage::Ts;
 use storage::engine::Span;
 use storage::key::prefix_span;
 use txn::{KvBlock, ReadView};
@@ -46,6 +47,7 @@ impl RestoreSource {
             _ => Err(SqlError::internal("a time that is none")),
         };
         let at = restore.at.as_deref().map(time).transpose()?;
+        let at = at.or(restore.before_commit.as_deref().map(just_before).transpose()?);
         let target = RestoreTarget { at, backup: restore.backup.clone(), database: database.to_owned() };
         let mut data_snapshot = backups.open((&restore.from).into(), target).await?;
         let catalog = checked_catalog(&mut *data_snapshot, &restore.what, database, cx).await;
@@ -87,6 +89,14 @@ impl RestoreSource {
     pub(super) fn count(&self, sequence: &SequenceDescriptor) -> SequenceState {
         self.counts.get(&sequence_key(sequence)).copied().unwrap_or_else(|| SequenceState::initial(sequence))
     }
+}
+
+/// Returns the last time before a commit. Unlike a `timestamptz`, its id tells apart the commits of one millisecond.
+fn just_before(commit_id: &str) -> Result<Ts> {
+    let id = commit_id.parse::<i64>().ok().filter(|id| *id > 0).ok_or_else(|| {
+        SqlError::new(SqlState::INVALID_PARAMETER_VALUE, "before_commit must be a commit_id of pg_drops")
+    })?;
+    Ok(Ts(id.cast_unsigned()).prev())
 }
 
 /// The catalog of a database. Afterwards `data_snapshot` is one that needs no fallback while `what` is read.
