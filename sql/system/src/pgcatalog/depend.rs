@@ -12,11 +12,11 @@ use super::extension::PG_EXTENSION;
 use super::key_triggers;
 use super::operator::PG_OPERATOR;
 use super::operator_family::{PG_OPCLASS, PG_OPFAMILY};
-use super::publication::{self, PG_PUBLICATION};
+use super::publication::{self, PG_PUBLICATION, PG_PUBLICATION_REL};
 use super::relation::PG_CLASS;
 use super::text_search::{PG_TS_CONFIG, PG_TS_DICT};
 use super::views::{bound_view, own_views};
-use sql_bind::bind::keys_relied_on;
+use sql_bind::bind::{TextKind, keys_relied_on, stored_mentions};
 use sql_catalog::catalog::builtin::value::{letter, oid};
 use sql_catalog::catalog::builtin::{self, Row};
 use sql_catalog::catalog::{
@@ -118,11 +118,9 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
             rows.extend(part.expr.is_none().then(|| row(column(part.column), column(0), 'i')));
         }
         of_defaults(table.oid, &table.columns, &mut rows);
-        of_policies(table, &mut rows);
+        of_policies(cx, table, &mut rows);
         of_keys(cx, table, &mut rows);
-        for check in &table.checks {
-            rows.push(row((PG_CONSTRAINT, check.oid, 0), column(0), 'a'));
-        }
+        of_row_expressions(cx, table, &mut rows);
     }
     for view in with_rules(cx) {
         of_view(cx, &view, &mut rows);
@@ -130,6 +128,46 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
         view.triggers.iter().for_each(|trigger| of_trigger(view.oid, trigger, &mut rows));
     }
     Ok(rows)
+}
+
+/// Returns the columns that a stored text reads. A whole row depends on none of its columns.
+fn columns_in(cx: &CatalogCx<'_>, text: &str, kind: TextKind<'_>) -> BTreeSet<Object> {
+    let used = stored_mentions(cx.catalog, text, kind).columns.into_iter();
+    used.filter(|it| it.column != 0).map(|it| (PG_CLASS, it.table, it.column)).collect()
+}
+
+/// Checks, generated columns, statistics, and the conditions of triggers and publications depend on the columns that they read.
+fn of_row_expressions(cx: &CatalogCx<'_>, table: &TableDescriptor, rows: &mut Vec<Row>) {
+    let read = |text: &String| columns_in(cx, text, TextKind::Value(Some(table), None));
+    let or_table = |columns: BTreeSet<Object>| match columns.is_empty() {
+        true => BTreeSet::from([(PG_CLASS, table.oid, 0)]),
+        false => columns,
+    };
+    let mut add = |own: Object, columns: BTreeSet<Object>, kind: char| {
+        rows.extend(columns.into_iter().map(|column| row(own, column, kind)));
+    };
+    for check in &table.checks {
+        let (own, columns) = ((PG_CONSTRAINT, check.oid, 0), read(&check.expr));
+        add(own, or_table(columns.clone()), 'a');
+        add(own, columns, 'n');
+    }
+    for column in table.live_columns() {
+        let own = (PG_ATTRDEF, derived::member(table.oid, column.number as u32), 0);
+        add(own, column.generated.iter().flat_map(read).collect(), 'n');
+    }
+    for statistics in &table.statistics {
+        let own = (PG_STATISTIC_EXT, statistics.oid, 0);
+        add(own, or_table(statistics.columns.iter().map(|it| (PG_CLASS, table.oid, *it)).collect()), 'a');
+        add(own, statistics.expressions.iter().flat_map(read).collect(), 'a');
+        add(own, BTreeSet::from([(PG_NAMESPACE, statistics.schema, 0)]), 'n');
+    }
+    for trigger in &table.triggers {
+        let Some(text) = &trigger.condition else { continue };
+        add((PG_TRIGGER, trigger.oid, 0), columns_in(cx, text, TextKind::Trigger(table)), 'n');
+    }
+    for member in &table.publications {
+        add((PG_PUBLICATION_REL, member.oid, 0), member.filter.iter().flat_map(read).collect(), 'n');
+    }
 }
 
 /// Of a table's indexes, keys and triggers. What a partition has from its table belongs to both.
@@ -185,11 +223,12 @@ fn of_keys(cx: &CatalogCx<'_>, table: &TableDescriptor, rows: &mut Vec<Row>) {
     }
 }
 
-/// A trigger belongs to its relation and to the one in its FROM, and needs its function.
+/// A trigger belongs to its relation and to the one in its FROM, and needs its function and the columns of UPDATE OF.
 fn of_trigger(relation: Oid, trigger: &Trigger, rows: &mut Vec<Row>) {
     let own = (PG_TRIGGER, trigger.oid, 0);
     let other = trigger.constraint.as_ref().and_then(|constraint| constraint.referenced);
     rows.extend([relation].into_iter().chain(other).map(|it| row(own, (PG_CLASS, it, 0), 'a')));
+    rows.extend(trigger.columns.iter().map(|number| row(own, (PG_CLASS, relation, *number), 'n')));
     rows.extend((trigger.function >= Oid::FIRST_USER).then(|| row(own, (PG_PROC, trigger.function, 0), 'n')));
 }
 
@@ -363,21 +402,30 @@ fn members(extension: &ExtensionDescriptor) -> Vec<Row> {
 fn of_defaults(relation: Oid, columns: &[Column], rows: &mut Vec<Row>) {
     for c in columns.iter().filter(|c| c.default.is_some() || c.generated.is_some()) {
         let default = (PG_ATTRDEF, derived::member(relation, c.number as u32), 0);
-        rows.push(row(default, (PG_CLASS, relation, c.number), 'a'));
+        rows.push(row(
+            default,
+            (PG_CLASS, relation, c.number),
+            if c.generated.is_some() { 'i' } else { 'a' },
+        ));
         let sequence = c.default.as_deref().and_then(sequence_of);
         rows.extend(sequence.map(|s| row(default, (PG_CLASS, s, 0), 'n')));
     }
 }
 
-/// A policy belongs to its table, and needs the relations that its subqueries read.
-fn of_policies(table: &TableDescriptor, rows: &mut Vec<Row>) {
+/// A policy belongs to its table, and needs the columns that it reads. It needs a relation as a whole if it reads none of its columns.
+fn of_policies(cx: &CatalogCx<'_>, table: &TableDescriptor, rows: &mut Vec<Row>) {
     for policy in &table.row_security.policies {
         let own = (PG_POLICY, policy.oid, 0);
         rows.push(row(own, (PG_CLASS, table.oid, 0), 'a'));
-        let read = policy.using_relations.iter().chain(&policy.check_relations).map(|relation| relation.oid);
-        rows.extend(
-            BTreeSet::from_iter(read).into_iter().map(|relation| row(own, (PG_CLASS, relation, 0), 'n')),
-        );
+        for predicate in policy.using().into_iter().chain(policy.check()) {
+            let mut needed = columns_in(cx, predicate.text, TextKind::Policy(table, predicate.relations));
+            for relation in predicate.relations {
+                if !needed.iter().any(|(_, of, _)| *of == relation.oid) {
+                    needed.insert((PG_CLASS, relation.oid, 0));
+                }
+            }
+            rows.extend(needed.into_iter().map(|on| row(own, on, 'n')));
+        }
     }
 }
 
