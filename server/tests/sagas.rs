@@ -209,6 +209,12 @@ async fn a_person_helps_a_saga_that_is_stuck() {
         query_rows(&client, "select what from done order by 1").await.unwrap(),
         ["first 1", "first 3", "last 1", "last 3"]
     );
+    // Only the aborted saga keeps its error. The steps keep theirs.
+    let errors = "select error is not null, (select max(error) from pg_saga_steps where saga = id) from pg_sagas order by id";
+    assert_eq!(
+        query_rows(&client, errors).await.unwrap(),
+        ["f|status 422 no", "t|status 422 no", "f|status 422 no"]
+    );
     let audit = "select string_agg(action || ' ' || reason, ', ' order by at) from pg_saga.audit";
     assert_eq!(
         one(&client, audit).await,

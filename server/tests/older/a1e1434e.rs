@@ -26,6 +26,7 @@ async fn assert_whole(data: &Path) {
     assert_eq!(run(&client, of_role).await, "{phantom.executor=batch} {phantom.executor=row}");
     run(&client, "set phantom.executor = auto").await;
     assert_results("d27c04f", &client).await;
+    assert_eq!(run(&client, "select pg_get_viewdef('pg_saga.sagas') ~ 'skipped'").await, "t");
     assert_later(&connect_to(&server, "later").await).await;
     drop(client);
     server.shutdown().await.unwrap();

@@ -24,10 +24,12 @@ pub const VISIBLE_SAGAS_VIEW: &str = "CREATE VIEW pg_saga.visible_sagas WITH (se
     FROM pg_saga.saga s JOIN pg_saga.definition d ON d.id = s.definition
     WHERE pg_has_role(s.role, 'MEMBER')";
 
-/// `error` is outside the barrier, so that only the queries that read it compute it.
+/// `error` is outside the barrier, so that only the queries that read it compute it. A step that is over keeps the error of
+/// its last failed attempt, but that is no error of the saga.
 pub const SAGAS_VIEW: &str = "CREATE OR REPLACE VIEW pg_saga.sagas WITH (security_barrier = false) AS
     SELECT s.id, s.name, s.version, s.state, s.idempotency_key, pg_get_userbyid(s.role) AS started_by,
         (SELECT t.error FROM pg_saga.step t WHERE t.saga = s.id AND t.error IS NOT NULL
+            AND t.state NOT IN ('done', 'skipped')
             ORDER BY t.began DESC LIMIT 1) AS error,
         s.next_run, s.deadline, s.started, s.ended, s.schemaname
     FROM pg_saga.visible_sagas s";

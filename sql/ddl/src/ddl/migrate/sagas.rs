@@ -1,9 +1,11 @@
 //! Converts the saga tables of 0.1.0. Each saga gets a descriptor in the schema `pg_saga`, and each role its own idempotency keys.
+//! Later releases up to a1e1434e need only a new view behind `pg_sagas`.
 
 use super::saga_privileges::protect;
 use crate::ddl::{change, saga};
 use sql_bind::bind::ParamTypes;
-use sql_catalog::catalog::sagas::{SAGAS_VIEW, VISIBLE_SAGAS_VIEW};
+use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::catalog::sagas::{self, SAGAS_VIEW, VISIBLE_SAGAS_VIEW};
 use sql_plan::plan::Plans;
 use sql_runtime::access::{ExecContext, StatementResult, run_inner};
 use sql_types::types::Datum;
@@ -53,6 +55,21 @@ pub(super) async fn migrate(cx: &mut ExecContext<'_>) -> Result<()> {
                 "the migration drops a trigger on, or a foreign key to, pg_saga"
             );
         }
+    }
+    Ok(())
+}
+
+/// Whether `pg_sagas` shows the errors of steps that have since succeeded or been skipped.
+pub(super) fn has_old_view(catalog: &CatalogSnapshot) -> bool {
+    let is_old = |text: &str| !text.contains("skipped");
+    !catalog.has_unmigrated_sagas()
+        && sagas::view(catalog, "pg_sagas")
+            .is_some_and(|view| view.stored_queries().iter().any(|it| is_old(&it.text)))
+}
+
+pub(super) async fn replace_view(cx: &mut ExecContext<'_>) -> Result<()> {
+    if has_old_view(cx.txn.catalog().snapshot()) {
+        run(SAGAS_VIEW, cx).await?;
     }
     Ok(())
 }
