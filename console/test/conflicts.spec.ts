@@ -1,6 +1,6 @@
 // A change is applied to the state that the user saw. psql is the other user.
 
-import { expect, test, type Console } from './fixtures.ts';
+import { expect, SHORT, test, type Console } from './fixtures.ts';
 
 const ACCOUNTS = `CREATE TABLE accounts (id int PRIMARY KEY, bal int, note text);
   INSERT INTO accounts SELECT n, 100, '' FROM generate_series(1, 50) n;`;
@@ -10,7 +10,7 @@ async function openData(ui: Console): Promise<void> {
   await ui.open('Data');
 }
 
-test('a reload does not hide a newer value from a staged edit or delete', async ({ ui, db }) => {
+test('a reload does not hide a newer value from a staged edit or delete', SHORT, async ({ ui, db }) => {
   await db.sql(ACCOUNTS);
   await openData(ui);
   await ui.edit(0, 1, '150');

@@ -1,8 +1,8 @@
 // The user sees what will happen.
 
-import { expect, test } from './fixtures.ts';
+import { expect, SHORT, test } from './fixtures.ts';
 
-test('Run executes the marked statement, and a parameter returns to NULL', async ({ ui, db, page }) => {
+test('Run executes the marked statement, and a parameter returns to NULL', SHORT, async ({ ui, db, page }) => {
   await db.sql('CREATE TABLE items AS SELECT 1 AS n');
   await ui.logIn();
   await ui.open('Query');
@@ -68,7 +68,6 @@ test('a new type and a drop say what they destroy', async ({ ui, db, page }) => 
     /view public.cheap\./,
     /view public.cheaper/,
     /positive/,
-    /not listed/,
   ]);
   await ui.inspect('drop');
   await ui.click('Cancel');
@@ -80,15 +79,35 @@ test('a new type and a drop say what they destroy', async ({ ui, db, page }) => 
   await ui.click('Cancel');
   await ui.click('Drop', ui.panel('Types'));
   await ui.fill({ 'Also drop the objects that depend on it': true });
-  await expect(ui.consequences).toHaveText([
-    'It also drops column size of table public.items, with 1 value.',
-    /not listed/,
-  ]);
+  await expect(ui.consequences).toHaveText(['It also drops column size of table public.items, with 1 value.']);
   await ui.click('Cancel');
   await ui.follow('Schemas');
   await ui.click('Drop', ui.panel('Schemas'));
   await ui.fill({ 'Also drop the objects that depend on it': true });
   await expect(page.getByText('It also drops table public.items, with 3 rows.')).toBeVisible();
+});
+
+test('a dropped column takes along the generated columns, policies and triggers that use it', async ({ ui, db }) => {
+  await db.sql(`CREATE TABLE items (net int, other int, gross int GENERATED ALWAYS AS (net * 2) STORED); INSERT INTO items VALUES (1);
+    CREATE POLICY cheap ON items USING (gross < 9); CREATE POLICY unrelated ON items USING (other < 9);
+    CREATE TRIGGER watch BEFORE UPDATE OF net ON items FOR EACH ROW EXECUTE FUNCTION suppress_redundant_updates_trigger();
+    CREATE STATISTICS pairs ON net, other FROM items`);
+  await ui.logIn();
+  await ui.open('Schema', 'Tables');
+  await ui.click('Drop', ui.panel('Tables'));
+  await expect(ui.consequences.first()).toHaveText('It deletes 1 row.');
+  await expect(ui.consequences.filter({ hasText: 'gross' })).toHaveCount(0);
+  await ui.click('Cancel');
+  await ui.follow('items');
+  await ui.click('Drop', ui.panel('Columns').locator('tbody tr').first());
+  await ui.fill({ 'Also drop the objects that depend on it': true });
+  await expect(ui.consequences).toHaveText([
+    'It deletes 1 value.',
+    'It also drops column gross of table public.items, with 1 value.',
+    /policy cheap/,
+    /statistics object public.pairs/,
+    /trigger watch/,
+  ]);
 });
 
 test('a decimal comma is not lost in money', async ({ ui, db, page }) => {

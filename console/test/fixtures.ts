@@ -199,7 +199,7 @@ interface WorkerFixtures {
 let databases = 0;
 
 export const test = base.extend<TestFixtures, WorkerFixtures>({
-  // By default the demo has no audit log, in which the Backups screen finds dropped tables.
+  // By default the demo has no audit log, which the Cluster screen shows.
   demoOptions: [['--no-load', '--spread', 'off', '--log', 'info'], { option: true, scope: 'worker' }],
 
   cluster: [

@@ -1,7 +1,7 @@
 // Functions that need neither a browser nor a server.
 
 import { expect, test } from '@playwright/test';
-import { extended, pointAt, pointBefore, tablesOf } from '../src/screens/backups/points.ts';
+import { extended, pointAt, pointBefore } from '../src/screens/backups/points.ts';
 import { plot } from '../src/screens/chart/series.ts';
 import { hotRanges } from '../src/screens/cluster/load.ts';
 import { readNumbers } from '../src/screens/data/numbers.ts';
@@ -66,30 +66,17 @@ test('a restore point is never in a gap, nor after the loss', () => {
     { time: 20_000 },
     ofBackup,
   ]);
-  const loss = { statement: 'drop table if exists Shop."a.""B" cascade', role: '', time: 40_000 };
+  const loss = { commit: '7', command: 'DROP', schema: 's', name: 't', role: '', time: 40_000 };
   expect([true, false].map((isArchiving) => pointBefore(loss, backups, isArchiving))).toEqual([
-    { time: 39_000 },
+    { beforeCommit: '7' },
     ofBackup,
   ]);
+  expect([10_000, 20_000, 30_000].map((time) => pointBefore({ ...loss, time }, backups, true))).toEqual([
+    undefined,
+    { beforeCommit: '7' },
+    { time: 20_000 },
+  ]);
   expect(extended(backups, 35_000).map(({ until }) => until)).toEqual([20_000, 35_000]);
-});
-
-test('a loss has each table that its statement names, and no guessed schema', () => {
-  const tables = (statement: string): string[][] =>
-    tablesOf({ statement, role: '', time: 0 }).map(({ schema, name }) => [schema, name]);
-  expect(tables('drop table if exists Shop."a.""B", db.s.t , u cascade')).toEqual([
-    ['shop', 'a."B'],
-    ['s', 't'],
-    ['', 'u'],
-  ]);
-  expect(tables('TRUNCATE ONLY a, b * RESTART IDENTITY')).toEqual([
-    ['', 'a'],
-    ['', 'b'],
-  ]);
-  expect(tables('DROP SCHEMA IF EXISTS "A", b CASCADE')).toEqual([
-    ['A', ''],
-    ['b', ''],
-  ]);
 });
 
 test('the cursor belongs to the statement of its line, or to the one below its comment', () => {

@@ -107,7 +107,7 @@ test('drop a duplicate index, schedule backups, and restore a truncated table', 
     SELECT clock_timestamp(); DO 'BEGIN PERFORM pg_sleep(0.02); END'; TRUNCATE tags`);
   await ui.submit('Restore', { Table: 'tags', 'As of': time }, 'tags_restored', ui.panel('Timeline'));
   expect(await db.sql('SELECT name FROM tags_restored')).toBe('archived');
-  await expect(ui.panel('Dropped and truncated tables')).toContainText('TRUNCATE tags');
+  await expect(ui.row('Dropped and truncated tables', 'tags')).toContainText('TRUNCATE');
   await ui.inspect('timeline');
   await ui.click('Pause', ui.row('Schedules', 'nightly'));
   await ui.confirm('pg_pause_job');
@@ -145,7 +145,7 @@ test('repair a stuck saga', async ({ ui, db }) => {
       STEP ship DO $$ INSERT INTO parcels VALUES ($id) $$ RETRY (max 1));
     SELECT saga_start('deliver', ROW(1));`);
   await ui.logIn();
-  await expect(ui.panel('Health')).toContainText('1 saga is stuck');
+  await expect(ui.panel('Health')).toContainText(`(deliver) is stuck in ${db.name}`);
   await ui.open('Work');
   await expect(ui.panel('Sagas').getByRole('listitem')).toHaveText([/pay/, /ship.*parcels_pkey/]);
   await db.sql('DELETE FROM parcels');

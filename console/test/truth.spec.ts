@@ -2,41 +2,12 @@
 
 import { runnable } from '../src/screens/statements/runnable.ts';
 import { PHONE } from './accessibility.ts';
-import { expect, SCREENS, test } from './fixtures.ts';
+import { expect, SCREENS, SHORT, test } from './fixtures.ts';
 
 const STUCK_SAGA = `CREATE TABLE parcels (id int PRIMARY KEY); INSERT INTO parcels VALUES (0);
   CREATE SAGA ship(id int) AS (STEP pay DO $$ SELECT 1 $$ PIVOT, STEP send DO $$ INSERT INTO parcels VALUES ($id) $$ RETRY (max 1));
   SELECT saga_start('ship', ROW(0)) AS id \\gset
   SELECT saga_wait(:id);`;
-
-test('Overview finds the problems of other databases, and calls unknown what a role cannot check', async ({
-  ui,
-  db,
-  cluster,
-}, info) => {
-  await db.sql(`${STUCK_SAGA} CREATE USER watcher PASSWORD 'secret';
-    CREATE BACKUP SCHEDULE resting TO '${info.outputPath('backups')}'; SELECT pg_pause_job(jobid) FROM pg_backup_schedules`);
-  await ui.logIn({ database: 'postgres' });
-  const health = ui.panel('Health');
-  await expect(health).toContainText(`1 saga is stuck in ${db.name}.`);
-  await expect(health).toContainText('1 backup schedule is paused.');
-  await ui.inspect('problems');
-  await db.sql(`DROP BACKUP SCHEDULE resting; SELECT saga_skip(id, 'over') FROM pg_sagas`);
-  await ui.click('Log out');
-  await ui.logIn({ role: 'watcher', password: 'secret', origin: cluster.console });
-  await expect(health).toContainText(/unknown\s*The sagas of other roles could not be checked/);
-  await expect(health).not.toContainText('All checks pass');
-});
-
-test('Overview finds a lost slot', async ({ ui, db }) => {
-  await db.sql(`SELECT pg_create_logical_replication_slot('neglected', 'wal2json'); ALTER SYSTEM SET max_slot_wal_keep_size = '1MB'; SELECT pg_reload_conf();
-    CREATE TABLE filler (body text); INSERT INTO filler SELECT repeat(md5(n::text), 300) FROM generate_series(1, 300) n`);
-  await ui.logIn();
-  await expect(ui.panel('Health')).toContainText('1 replication slot is lost.');
-  await db.sql(
-    `SELECT pg_drop_replication_slot('neglected'); ALTER SYSTEM RESET max_slot_wal_keep_size; SELECT pg_reload_conf();`,
-  );
-});
 
 test('a prepared transaction is the root of those that it blocks', async ({ ui, db }) => {
   await db.sql(`CREATE TABLE stock AS SELECT 0 AS n; BEGIN; UPDATE stock SET n = 1; PREPARE TRANSACTION 'order 7'`);
@@ -103,30 +74,44 @@ test('History stays at its time, and restores rows that refer to each other afte
   expect(await db.sql('TABLE staff ORDER BY id')).toBe('1|2|ann|5\n2|3|bob|5\n3|2|cy|5');
 });
 
-test('each dropped table can be restored, and its schema is not guessed', async ({ ui, db, page }, info) => {
+test(
+  'each dropped table is restored with its last commit, whatever the search path',
+  SHORT,
+  async ({ ui, db }, info) => {
+    await db.sql(`CREATE SCHEMA shop; CREATE TABLE items AS SELECT 'public' AS s; CREATE TABLE shop.items (s text);
+    CREATE TABLE shop.tags (); CREATE SCHEMA old; CREATE TABLE old.notes AS SELECT 'old' AS s;
+    CREATE BACKUP SCHEDULE archived TO '${info.outputPath('backups')}'`);
+    await ui.logIn();
+    await ui.open('Backups');
+    await expect(ui.panel('Backups').locator('tbody tr')).toHaveCount(1);
+    await db.sql(
+      `SET search_path = shop; INSERT INTO items VALUES ('last'); DROP TABLE tags, items; DROP SCHEMA old CASCADE`,
+    );
+    const losses = ui.panel('Dropped and truncated tables').locator('tbody tr');
+    await expect(losses).toHaveText([/^old\.notes/, /^shop\.items/, /^shop\.tags/]);
+    await ui.inspect('losses');
+    await ui.click('Restore', losses.nth(1));
+    await expect(ui.dialog).toContainText('every commit before the loss');
+    await ui.inspect('restore-loss');
+    await ui.confirm('before_commit');
+    await ui.click('Dismiss');
+    await ui.submit('Restore', {}, 'CREATE SCHEMA "old"', losses.first());
+    expect(await db.sql('DROP BACKUP SCHEDULE archived; TABLE shop.items; TABLE old.notes')).toBe('last\nold');
+  },
+);
+
+test('the timeline shows a new backup at once, and a restore says what the backups lack', async ({ ui, db }, info) => {
   const location = info.outputPath('backups');
-  await db.sql(`CREATE SCHEMA shop; CREATE TABLE items AS SELECT 'public' AS s; CREATE TABLE shop.items AS SELECT 'shop' AS s;
-    CREATE TABLE shop.tags (); CREATE SCHEMA old; CREATE TABLE old.notes AS SELECT 'old' AS s`);
+  await db.sql('CREATE TABLE items ()');
   await ui.logIn();
   await ui.open('Backups');
   await ui.submit('Back up now', { Location: location, 'Only this database': true }, 'BACKUP');
   await expect(ui.panel('Backups').locator('tbody tr')).toHaveCount(1);
-  await db.sql(
-    `BACKUP DATABASE ${db.name} TO '${location}'; SET search_path = shop; DROP TABLE tags, items; DROP SCHEMA old CASCADE`,
-  );
+  await db.sql(`BACKUP DATABASE ${db.name} TO '${location}'; DROP TABLE items`);
   await expect(ui.panel('Backups').locator('tbody tr')).toHaveCount(2, { timeout: 30_000 });
-  const losses = ui.panel('Dropped and truncated tables').locator('tbody tr');
-  await expect(losses).toHaveText([/^all of old/, /^tags/, /^items/]);
-  await ui.inspect('losses');
-  await ui.click('Restore', losses.last());
-  await expect(ui.dialog).toContainText('search path');
-  await expect(page.getByRole('button', { name: 'Run' })).toBeDisabled();
-  await ui.inspect('restore-schema');
-  await ui.fill({ Schema: 'shop' });
+  await ui.click('Restore', ui.panel('Dropped and truncated tables'));
+  await expect(ui.dialog).toContainText('The backups lack the commits between');
   await ui.confirm('RESTORE TABLE');
-  await ui.click('Dismiss');
-  await ui.submit('Restore', { Table: 'notes' }, 'CREATE SCHEMA "old"', losses.first());
-  expect(await db.sql('TABLE shop.items; TABLE old.notes')).toBe('shop\nold');
 });
 
 test('column grants are listed, and a revoke without effect fails', async ({ ui, db, page }) => {
@@ -228,6 +213,19 @@ test('Open in Plan explains a statement with an interval and a grouping', async 
   await ui.follow('Open in Plan');
   await ui.click('Explain');
   await expect(ui.panel('Plan')).toContainText('Aggregate');
+});
+
+test('older captures can be reached', async ({ ui, db, page }) => {
+  const count = 'SELECT count(*) FROM events;';
+  const capture = `SELECT pg_capture(queryid, '0') FROM pg_plans WHERE query = 'SELECT count(*) FROM events';`;
+  await db.sql(`CREATE TABLE events (); ${count} ${(capture + count).repeat(6)}`);
+  await ui.logIn();
+  await ui.open('Statements');
+  await ui.click('SELECT count(*) FROM events');
+  const captures = page.getByRole('region', { name: /^Capture of/ });
+  await expect(captures).toHaveCount(5);
+  await ui.click('Show older captures');
+  await expect(captures).toHaveCount(6);
 });
 
 test('a repaired saga has no error, and older sagas can be reached', async ({ ui, db }) => {

@@ -1,6 +1,6 @@
 <!-- What can be restored from one location. -->
 <script lang="ts">
-  import type { Entry } from '../../api/catalog';
+  import { label, type Entry } from '../../api/catalog';
   import { utc } from '../../sql/time';
   import { openForm } from '../../state/action.svelte';
   import { POLL_MS, Resource } from '../../state/resource.svelte';
@@ -12,7 +12,7 @@
   import Warnings from '../../ui/Warnings.svelte';
   import { listBackups, type Location } from './location';
   import { losses } from './losses';
-  import { extended, pointBefore, tablesOf, type Backup, type Loss } from './points';
+  import { extended, pointBefore, type Backup, type Loss } from './points';
   import Restore from './Restore.svelte';
   import Timeline from './Timeline.svelte';
 
@@ -32,8 +32,6 @@
   const lost = new Resource(async () => (since ? losses(since, limit) : []), POLL_MS);
   const isArchiving = $derived(!!schedule?.archived && !schedule.error);
 
-  const nameOf = ({ schema, name }: Record<'schema' | 'name', string>): string =>
-    name ? [schema, name].filter(Boolean).join('.') : `all of ${schema}`;
   const clock = (time: Measure): string => utc(Number(time)).slice(0, 19);
 </script>
 
@@ -46,11 +44,12 @@
     Restore
   </button>
 {/snippet}
-{#snippet beforeLoss(loss: Loss & { subject: Record<'schema' | 'name', string> })}
+{#snippet beforeLoss(loss: Loss)}
   {const point = $derived(pointBefore(loss, usable, isArchiving))}
   {#if point}<button
       class="small"
-      onclick={() => openForm(Restore, { place, point, subject: loss.subject, lostAt: loss.time })}
+      onclick={() =>
+        openForm(Restore, { place, point, subject: { schema: loss.schema, name: loss.name }, lostAt: loss.time })}
     >
       Restore
     </button>{/if}
@@ -73,20 +72,17 @@
   </Loaded>
 </Panel>
 {#if resource.data?.backups.length}
-  <Panel
-    title="Dropped and truncated tables"
-    about="From the audit log, which --log can turn off and the demo does not keep"
-  >
+  <Panel title="Dropped and truncated tables" about="Since the first backup">
     <Loaded resource={lost}>
       {#snippet children(rows)}
         <Table
-          rows={rows.flatMap((loss) => tablesOf(loss).map((subject) => ({ ...loss, subject, table: nameOf(subject) })))}
+          rows={rows.map((loss) => ({ ...loss, table: label(loss) }))}
           page={5}
           bind:limit
-          empty="The audit log has none since the first backup. The timeline restores any table by its name."
+          empty="None is recorded. The timeline restores any table by its name."
           columns={[
-            { label: 'Table', key: 'table' },
-            { label: 'Statement', key: 'statement', mono: true, wide: true },
+            { label: 'Table', key: 'table', wide: true },
+            { label: 'Command', key: 'command', mono: true },
             { label: 'Role', key: 'role' },
             { label: 'Time, UTC', key: 'time', format: clock },
             { label: 'Actions', cell: beforeLoss },

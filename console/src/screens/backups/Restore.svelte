@@ -12,7 +12,7 @@
     place: Location;
     point: RestorePoint;
     subject?: Partial<Record<'database' | 'schema' | 'name', string>>;
-    /** When the log has reported the statement that the restore is to undo. */
+    /** The commit time of the loss that the restore is to undo. */
     lostAt?: number;
   }
   let { place, point, subject, lostAt }: Props = $props();
@@ -30,16 +30,25 @@
   const isTaken = $derived(isTable ? neighbors?.includes(name) : name === currentDatabase());
   const newName = $derived(form.as || (isTaken ? `${name}_restored` : ''));
   const lacksSchema = $derived(isTable && schemas.data?.includes(form.schema) === false);
-  const timeHint = $derived(
-    lostAt
-      ? `Commits after this time are not restored. The loss was just before ${utc(lostAt)}, so try a later time if those in between matter.`
-      : 'It is in UTC, unless it names a time zone.',
+  const option = $derived(
+    point.beforeCommit
+      ? `before_commit = ${literal(point.beforeCommit)}`
+      : point.backup
+        ? `backup = ${literal(point.backup)}`
+        : form.at && `at = ${literal(withZone(form.at))}`,
+  );
+  const reach = $derived(
+    !lostAt
+      ? ''
+      : point.beforeCommit
+        ? `It restores every commit before the loss at ${utc(lostAt)}. `
+        : `The backups lack the commits between ${utc(point.time ?? lostAt)} and the loss at ${utc(lostAt)}. `,
   );
   const statement = $derived(
     clauses(
       `RESTORE ${form.kind} ${identifier(form.database)}${isTable ? `.${qualified(form)}` : ''}`,
       newName && `AS ${isTable ? qualified({ schema: form.schema, name: newName }) : identifier(newName)}`,
-      `\n  FROM ${withOptions(place, point.backup ? `backup = ${literal(point.backup)}` : form.at && `at = ${literal(withZone(form.at))}`)}`,
+      `\n  FROM ${withOptions(place, option)}`,
     ),
   );
 </script>
@@ -49,7 +58,7 @@
   statements={[lacksSchema && `CREATE SCHEMA ${identifier(form.schema)}`, statement]}
   needs={[name, form.database, !isTable || form.schema, tables.data, schemas.data]}
   resources={[tables, schemas]}
-  note="It overwrites nothing. {isTable
+  note="{reach}It overwrites nothing. {isTable
     ? 'Views and the foreign keys of other tables are not restored.'
     : 'Running sagas resume in the restored database.'}"
 >
@@ -63,30 +72,20 @@
   />
   <Field label="Database in the backup" bind:value={form.database} />
   {#if isTable}
-    <Field
-      label="Table"
-      hint={subject?.name === ''
-        ? 'Name one table of the schema, or restore the database under a new name.'
-        : undefined}
-      suggestions={neighbors}
-      bind:value={form.name}
-    />
+    <Field label="Table" suggestions={neighbors} bind:value={form.name} />
     <Field
       label="Schema"
       isInvalid={!form.schema}
-      hint={subject?.schema === ''
-        ? 'The statement has found its table through a search path, which the log does not have.'
-        : undefined}
       suggestions={tables.data?.map(({ schema }) => schema)}
       bind:value={form.schema}
     />
   {/if}
   <Field label="New name" placeholder={newName || 'the same'} bind:value={form.as} />
-  {#if !point.backup}<Field
+  {#if !point.backup && !point.beforeCommit}<Field
       label="As of"
       kind="sql"
       placeholder="the newest state"
-      hint={timeHint}
+      hint="It is in UTC, unless it names a time zone."
       bind:value={form.at}
     />{/if}
 </Form>

@@ -1,5 +1,6 @@
 <!-- Backups, the spans that the archive covers, and a slider that chooses a restorable time. -->
 <script lang="ts">
+  import { label } from '../../api/catalog';
   import { utc } from '../../sql/time';
   import { pointAt, type Backup, type Loss, type RestorePoint } from './points';
 
@@ -32,7 +33,10 @@
         style:left="{share(time) * 100}%"
         title="{kind}, {utc(time)}"
       ></i>{/each}
-    {#each losses as loss (loss)}<i class="loss" style:left="{share(loss.time) * 100}%" title={loss.statement}
+    {#each losses as loss (loss)}<i
+        class="loss"
+        style:left="{share(loss.time) * 100}%"
+        title="{loss.command} {label(loss)}"
       ></i>{/each}
   </div>
   <input
@@ -48,8 +52,10 @@
   <div class="row muted"><span class="grow">{utc(start).slice(0, 19)}</span>{utc(end).slice(0, 19)}</div>
 </div>
 <div class="footer">
-  <i class="full"></i>full backup <i class="incremental"></i>incremental <i class="archive"></i>any second
-  <i class="loss"></i>table dropped or truncated
+  <span class="key"><i class="full"></i>full backup</span>
+  <span class="key"><i class="incremental"></i>incremental</span>
+  <span class="key"><i class="archive"></i>any second</span>
+  <span class="key"><i class="loss"></i>table dropped or truncated</span>
   <span class="grow"></span>
   <strong>{text}</strong>
   <button class="primary" onclick={() => onrestore(point)}>Restore</button>
@@ -79,8 +85,11 @@
     border-radius: 2px;
     background: var(--accent);
   }
-  .footer i:not(:first-child) {
-    margin-left: 8px;
+  .key {
+    display: flex;
+    gap: 8px;
+    align-items: center;
+    margin-right: 8px;
   }
   .full {
     width: 5px;

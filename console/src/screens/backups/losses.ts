@@ -1,15 +1,20 @@
-// The statements that have dropped or emptied a table of this database, from the audit log.
+// The tables of this database that were dropped or truncated.
 
 import { entries } from '../../api/catalog';
 import type { Loss } from './points';
 
 export async function losses(since: number, limit: number): Promise<Loss[]> {
-  const lines = await entries(
-    `SELECT floor(extract(epoch FROM time) * 1000) AS time, fields->>'statement' AS statement, fields->>'user' AS role
-     FROM pg_log(to_timestamp($1::float8 / 1000), 'infinity')
-     WHERE target = 'audit' AND fields->>'command' IN ('DROP TABLE', 'TRUNCATE TABLE', 'DROP SCHEMA') AND fields->>'outcome' = 'committed'
-       AND fields->>'database' = current_database() ORDER BY 1 DESC LIMIT ${limit}`,
+  const rows = await entries(
+    `SELECT commit_id, floor(extract(epoch FROM committed) * 1000) AS time, command, schemaname, tablename, usename
+     FROM pg_drops WHERE committed >= to_timestamp($1::float8 / 1000) ORDER BY commit_id DESC, schemaname, tablename LIMIT ${limit}`,
     [String(since)],
   );
-  return lines.map(({ time, statement, role }) => ({ time: Number(time), statement, role }));
+  return rows.map(({ commit_id, time, command, schemaname, tablename, usename }) => ({
+    commit: commit_id,
+    time: Number(time),
+    command,
+    schema: schemaname,
+    name: tablename,
+    role: usename,
+  }));
 }

@@ -11,9 +11,6 @@ type Name = Record<'schema' | 'name', string>;
 
 /** The rows of further tables are not counted. */
 const MAX_COUNTED = 20;
-/** `pg_depend` does not have these dependencies. */
-const UNLISTED =
-  'It also drops the generated columns, policies and triggers that use a dropped column. They are not listed here.';
 
 /** Counts the rows of a table, or the values of one column that are not NULL. */
 async function contents(session: Session, table: Name, column?: string): Promise<string> {
@@ -29,8 +26,8 @@ export function rowsOf(table: Name): Consequences {
 }
 
 /**
- * Follows `pg_depend` from the object `$1`, `$2`, `$3`; `$4` is CASCADE. A view depends on its tables through its rule.
- * `pg_depend` lacks the columns of checks and statistics.
+ * Follows `pg_depend` from the object `$1`, `$2`, `$3`; `$4` is CASCADE. A view depends on its tables through its rule, and a
+ * generated column on other columns through its default.
  */
 const DROPPED = `
   SELECT pg_describe_object(g.class, g.object, g.part) AS description, g.is_root, nspname AS schema, attname AS column,
@@ -39,17 +36,14 @@ const DROPPED = `
     WITH RECURSIVE edges AS MATERIALIZED (
       SELECT refclassid, refobjid, refobjsubid, classid, objid, objsubid, deptype = 'i' AS is_internal FROM pg_depend WHERE deptype <> 'n' OR $4::bool
       UNION ALL SELECT classid, objid, objsubid, refclassid, refobjid, refobjsubid, false FROM pg_depend
-      WHERE deptype = 'i' AND classid = 'pg_rewrite'::regclass
-      UNION ALL SELECT 'pg_class'::regclass::oid, conrelid, unnest(conkey), 'pg_constraint'::regclass::oid, oid, 0, false
-      FROM pg_constraint WHERE contype = 'c'
-      UNION ALL SELECT 'pg_class'::regclass::oid, stxrelid, unnest(stxkeys::int2[]), 'pg_statistic_ext'::regclass::oid, oid, 0, false
-      FROM pg_statistic_ext),
+      WHERE deptype = 'i' AND classid IN ('pg_rewrite'::regclass, 'pg_attrdef'::regclass)),
     gone (class, object, part, is_internal, is_root) AS (
       SELECT $1::oid, $2::oid, $3::int, false, true
       UNION SELECT classid, objid, objsubid, e.is_internal, false
       FROM gone JOIN edges e ON refclassid = class AND refobjid = object AND part IN (0, refobjsubid))
     SELECT class, object, part, bool_or(is_root) AS is_root FROM gone
-    WHERE class <> 'pg_attrdef'::regclass OR $4::bool GROUP BY 1, 2, 3 HAVING bool_or(is_root) OR NOT bool_or(is_internal)) g
+    WHERE (class <> 'pg_attrdef'::regclass OR $4::bool) AND (part = 0 OR (class, object, 0) NOT IN (SELECT class, object, part FROM gone))
+    GROUP BY 1, 2, 3 HAVING bool_or(is_root) OR NOT bool_or(is_internal)) g
   LEFT JOIN pg_class c ON g.class = 'pg_class'::regclass AND c.oid = g.object LEFT JOIN pg_namespace n ON n.oid = relnamespace
   LEFT JOIN pg_attribute ON attrelid = c.oid AND attnum = g.part
   ORDER BY NOT g.is_root, relkind IS NULL, 1`;
@@ -65,7 +59,7 @@ export function ofDrop(address: string, cascades: boolean): Consequences {
       if (is_root === 'f') lines.push(`It also drops ${description}${lost && `, with ${lost}`}.`);
       else if (lost) lines.push(`It deletes ${lost}.`);
     }
-    return cascades && dropped.some(({ column }) => column) ? [...lines, UNLISTED] : lines;
+    return lines;
   };
 }
 

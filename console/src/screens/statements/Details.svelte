@@ -22,7 +22,9 @@
     () => Promise.all([plans(rangeSeconds(), id), latencies(rangeSeconds(), id)]),
     refreshInterval,
   );
-  const captured = new Resource(() => captures(id), POLL_MS);
+  const CAPTURES_PER_PAGE = 5;
+  let shown = $state(CAPTURES_PER_PAGE);
+  const captured = new Resource(() => captures(id, shown + 1), POLL_MS);
   let threshold = $state(0);
 
   function capture(): void {
@@ -62,7 +64,7 @@
     {/snippet}
   </Loaded>
 </Panel>
-{#each captured.data ?? [] as it (it.time)}
+{#each captured.data?.slice(0, shown) ?? [] as it (it.time)}
   <Panel title="Capture of {it.time}" about="{milliseconds(it.total)}, of which {milliseconds(it.lock_wait)} for locks">
     <div class="padded stack">
       <pre>{it.query}</pre>
@@ -78,6 +80,9 @@
     </div>
   </Panel>
 {/each}
+{#if (captured.data?.length ?? 0) > shown}
+  <div><button onclick={() => (shown += CAPTURES_PER_PAGE)}>Show older captures</button></div>
+{/if}
 
 <style>
   input {

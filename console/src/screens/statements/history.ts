@@ -54,12 +54,12 @@ export function latencies(seconds: number, id: string): Promise<Series> {
   );
 }
 
-export function captures(id: string): Promise<Capture[]> {
+export function captures(id: string, limit: number): Promise<Capture[]> {
   return query(
     `
     SELECT to_char(time AT TIME ZONE 'UTC', 'YYYY-MM-DD HH24:MI:SS.US "UTC"') AS time, query, array_to_string(parameters, ', ', 'NULL') AS parameters, array_to_string(settings, '; ') AS settings,
            total_time AS total, lock_wait_time AS lock_wait, error, plan
-    FROM pg_captures WHERE ${THIS_DATABASE} AND queryid = $1::bigint ORDER BY time DESC LIMIT 5`,
+    FROM pg_captures WHERE ${THIS_DATABASE} AND queryid = $1::bigint ORDER BY time DESC LIMIT ${limit}`,
     [id],
   );
 }

@@ -14,22 +14,22 @@
   type Step = Record<'name' | 'compensates' | 'state' | 'attempts', string> & { error: Value };
 
   const PAGE = 20;
-  /** A step keeps its last error after a retry has succeeded. */
-  const UNRESOLVED = `state NOT IN ('done', 'skipped')`;
   const ORDER = `state <> 'stuck', ended IS NOT NULL, id DESC`;
   let limit = $state(PAGE + 1);
   const resource = new Resource(async () => {
     const id = /^\d{1,18}$/.test(param('saga')) ? param('saga') : undefined;
+    // The subquery finds the errors of the listed sagas only.
     const sagas = await query<Saga>(`
       SELECT id, name, state, started_by, extract(epoch FROM now() - started) AS age,
-        (SELECT error FROM pg_saga_steps WHERE saga = s.id AND error IS NOT NULL AND ${UNRESOLVED} ORDER BY began DESC LIMIT 1) AS error
+        (SELECT error FROM pg_sagas WHERE id = s.id) AS error
       FROM (SELECT id, name, state, started_by, started, ended FROM pg_sagas ORDER BY ${ORDER} LIMIT ${limit}) s
       ORDER BY ${ORDER}`);
     const shown = id ?? sagas[0]?.id;
+    // A step that is over keeps the error of its last failed attempt.
     const steps = shown
       ? await query<Step>(
-          `SELECT name, compensates, state, attempts, CASE WHEN ${UNRESOLVED} THEN error END AS error FROM pg_saga_steps WHERE saga = $1
-      ORDER BY compensates, CASE WHEN compensates THEN -step ELSE step END`,
+          `SELECT name, compensates, state, attempts, CASE WHEN state NOT IN ('done', 'skipped') THEN error END AS error
+           FROM pg_saga_steps WHERE saga = $1 ORDER BY compensates, CASE WHEN compensates THEN -step ELSE step END`,
           [shown],
         )
       : [];
