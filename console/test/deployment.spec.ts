@@ -134,11 +134,3 @@ test('a save during which the leader fails is made once, and Overview warns of t
   cluster.toggle(leader);
   await expect(ui.panel('Health')).toContainText('3 of 3 nodes are live');
 });
-
-test('Overview finds rows outside their region', async ({ ui, db }) => {
-  await db.sql(
-    `CREATE TABLESPACE on_mars WITH (regions = 'mars', strict = off); CREATE TABLE rovers (id int) TABLESPACE on_mars`,
-  );
-  await ui.logIn();
-  await expect(ui.panel('Health')).toContainText('rows may be outside their regions');
-});

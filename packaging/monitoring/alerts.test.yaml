@@ -27,8 +27,8 @@ tests:
   - name: a clock is behind its cluster's, and a lone node's is ahead
     interval: 1m
     input_series:
-      - {series: 'phantomdb_clock_offset_seconds{job="shop",instance="a"}', values: -5x9}
-      - {series: 'phantomdb_clock_offset_seconds{job="shop",instance="b"}', values: 0x9}
+      - {series: 'phantomdb_check_findings{check="clock_wrong",job="shop",instance="a"}', values: 1x9}
+      - {series: 'phantomdb_check_findings{check="clock_wrong",job="shop",instance="b"}', values: 0x9}
       - {series: 'phantomdb_clock_seconds{job="shop",instance="b"}', values: 0+60x9}
       - {series: 'phantomdb_clock_seconds{job="bank",instance="c"}', values: 600+60x9}
     promql_expr_test:
@@ -41,61 +41,42 @@ tests:
   - name: a disk runs low
     interval: 1m
     input_series:
-      - {series: 'phantomdb_disk_free_bytes{job="shop",instance="a"}', values: 50x9 5x10}
-      - {series: 'phantomdb_disk_total_bytes{job="shop",instance="a"}', values: 100x20}
+      - {series: 'phantomdb_check_findings{check="disk_almost_full",job="shop",instance="a"}', values: 0x9 1x10}
     alert_rule_test:
       - {alertname: PhantomDBDiskAlmostFull, eval_time: 12m, exp_alerts: []}
       - alertname: PhantomDBDiskAlmostFull
         eval_time: 16m
         exp_alerts:
-          - exp_labels: {severity: critical, job: shop, instance: a}
+          - exp_labels: {severity: critical, check: disk_almost_full, job: shop, instance: a}
             exp_annotations:
-              summary: a has 5% of its disk left.
+              summary: The disk of a is almost full.
               action: Enlarge the volume or drop tables, and end old transactions. On a full disk writes fail with 53100.
 
-  - name: a tenth of the syncs of one node are slow
+  - name: a schedule stays overdue through a failover, and another one catches up
     interval: 1m
     input_series:
-      - {series: 'phantomdb_log_sync_duration_seconds_bucket{job="shop",instance="a",le="0.1"}', values: 0+90x20}
-      - {series: 'phantomdb_log_sync_duration_seconds_bucket{job="shop",instance="a",le="0.25"}', values: 0+100x20}
-      - {series: 'phantomdb_log_sync_duration_seconds_bucket{job="shop",instance="a",le="+Inf"}', values: 0+100x20}
-      - {series: 'phantomdb_log_sync_duration_seconds_bucket{job="shop",instance="b",le="0.1"}', values: 0+100x20}
-      - {series: 'phantomdb_log_sync_duration_seconds_bucket{job="shop",instance="b",le="+Inf"}', values: 0+100x20}
+      - {series: 'phantomdb_check_findings{check="backup_overdue",job="shop",instance="a",schedule="hourly"}', values: 1x10 stale}
+      - {series: 'phantomdb_check_findings{check="backup_overdue",job="shop",instance="b",schedule="hourly"}', values: _x11 1x15}
+      - {series: 'phantomdb_check_findings{check="backup_overdue",job="shop",instance="a",schedule="daily"}', values: 1x5 stale}
     promql_expr_test:
-      - {expr: *firing, eval_time: 15m, exp_samples: [{labels: '{alertname="PhantomDBSlowDisk",job="shop"}', value: 1}]}
+      - {expr: *firing, eval_time: 15m, exp_samples: []}
+      - {expr: *firing, eval_time: 22m, exp_samples: [{labels: '{alertname="PhantomDBBackupOverdue",job="shop"}', value: 1}]}
 
-  - name: an hourly schedule has stopped, a daily one has not
+  - name: a check cannot run for a moment, and another one for long
     interval: 1m
     input_series:
-      - {series: 'phantomdb_backup_age_seconds{job="shop",schedule="hourly"}', values: 0+60x150}
-      - {series: 'phantomdb_backup_interval_seconds{job="shop",schedule="hourly"}', values: 3600x150}
-      - {series: 'phantomdb_backup_age_seconds{job="shop",schedule="daily"}', values: 0+60x150}
-      - {series: 'phantomdb_backup_interval_seconds{job="shop",schedule="daily"}', values: 86400x150}
+      - {series: 'phantomdb_check_unknown{check="slot_lost",job="shop"}', values: 1x3 0x20}
+      - {series: 'phantomdb_check_unknown{check="saga_stuck",job="bank"}', values: 1x23}
     promql_expr_test:
-      - {expr: *firing, eval_time: 2h, exp_samples: []}
-      - {expr: *firing, eval_time: 2h25m, exp_samples: [{labels: '{alertname="PhantomDBBackupOverdue",job="shop"}', value: 1}]}
-
-  - name: the first error of a code is seen, once
-    interval: 1m
-    input_series:
-      - {series: 'phantomdb_sql_errors_total{job="shop",sqlstate="XX000"}', values: 0x40}
-      - {series: 'phantomdb_sql_errors_total{job="shop",sqlstate="23505"}', values: 0+5x40}
-      - {series: 'phantomdb_sql_errors_total{job="shop",sqlstate="XX001"}', values: _x15 1x25}
-    promql_expr_test:
-      - {expr: *firing, eval_time: 5m, exp_samples: []}
-      - {expr: *firing, eval_time: 17m, exp_samples: [{labels: '{alertname="PhantomDBInternalErrors",job="shop"}', value: 1}]}
-      - {expr: *firing, eval_time: 35m, exp_samples: []}
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="PhantomDBCheckUnknown",job="bank"}', value: 1}]}
 
   - name: one range is unavailable, and another one stays under-replicated
     interval: 1m
     input_series:
-      - {series: 'phantomdb_placed_ranges{job="shop",state="unavailable"}', values: 0 1x5 0x20}
-      - {series: 'phantomdb_placed_ranges{job="shop",state="moving"}', values: 3x25}
-      - {series: 'phantomdb_failure_tolerance{job="shop"}', values: 1 0x25}
-      - {series: 'phantomdb_failure_tolerance_nominal{job="shop"}', values: 1x25}
-      - {series: 'phantomdb_placed_ranges{job="bank",state="under-replicated"}', values: 0 1x25}
-      - {series: 'phantomdb_failure_tolerance{job="bank"}', values: 0x25}
-      - {series: 'phantomdb_failure_tolerance_nominal{job="bank"}', values: 0x25}
+      - {series: 'phantomdb_check_findings{check="range_unavailable",job="shop"}', values: 0 1x5 0x20}
+      - {series: 'phantomdb_check_findings{check="range_moving",job="shop"}', values: 3x25}
+      - {series: 'phantomdb_check_findings{check="failure_tolerance_reduced",job="shop"}', values: 0 1x25}
+      - {series: 'phantomdb_check_findings{check="range_under_replicated",job="bank"}', values: 0 1x25}
     promql_expr_test:
       - {expr: *firing, eval_time: 3m, exp_samples: [{labels: '{alertname="PhantomDBRangeUnavailable",job="shop"}', value: 1}]}
       - expr: *firing

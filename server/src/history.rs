@@ -110,7 +110,11 @@ impl History {
                 sampler = same;
             }
         };
-        tokio::join!(sessions, role.node.history.metrics.clone().record(role.clone()));
+        tokio::join!(
+            sessions,
+            role.node.history.metrics.clone().record(role.clone()),
+            role.checker.record(&role)
+        );
     }
 
     /// Writes these records, and those that are waiting.
@@ -138,7 +142,7 @@ impl History {
                 let requested = history.recorder.request_capture(capture);
                 requested.map(|()| Page::default()).map_err(|error| error.message().to_owned())
             }
-            None => Err("the request is unknown".to_owned()),
+            Some(Kind::Checks(_)) | None => Err("the request is unknown".to_owned()),
         });
         async {
             let page = answered.await.unwrap_or_else(|error| Err(error.to_string()));

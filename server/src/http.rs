@@ -7,6 +7,7 @@ mod assets;
 mod guard;
 mod port;
 
+use crate::checks::Demand;
 use crate::config::{ConsoleConfig, ConsoleMode};
 use crate::metrics;
 use crate::pgwire::{Listener, Shared};
@@ -91,7 +92,8 @@ async fn metrics(State(status): State<Arc<Status>>) -> Response {
     let Some(shared) = status.get().map(|backend| backend.shared.clone()) else {
         return (StatusCode::SERVICE_UNAVAILABLE, "the node is starting\n").into_response();
     };
-    match tokio::task::spawn_blocking(move || metrics::page(&shared)).await {
+    let checks = shared.role.checker.run(Demand::SCRAPE).await;
+    match tokio::task::spawn_blocking(move || metrics::page(&shared, &checks)).await {
         Ok(text) => ([(CONTENT_TYPE, metrics::CONTENT_TYPE)], text).into_response(),
         Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()).into_response(),
     }

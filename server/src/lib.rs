@@ -2,6 +2,7 @@
 //!
 //! - `access`: client access rules.
 //! - `backups`: connects SQL and the command line to the crate `backup`.
+//! - `checks`: the health checks behind `pg_checks`, `doctor`, the console's Overview and the alerts.
 //! - `history`: the node's past metrics, statements, sessions and log. `bundle`: the command that archives them, as an `sql_client`.
 //! - `http_client`: calls from saga steps to external systems.
 //! - `cli`: the command line, `manual`: its completions and man pages.
@@ -26,6 +27,7 @@ pub mod admin;
 mod allocator;
 pub mod backups;
 mod bundle;
+pub mod checks;
 pub mod cli;
 pub mod config;
 mod decoder;

@@ -1,9 +1,10 @@
 //! `/metrics`: what every layer counts, written to a `page`; `backups` has those of schedules, `spread` those of gateways.
-//! `pools` has those of pooling.
+//! `pools` has those of pooling, and `checks` the outcomes of the checks.
 //!
 //! `docs/reference/metrics.md` and the directory `monitoring` are made from this page, by `tests/reference.rs`.
 
 mod backups;
+mod checks;
 mod page;
 mod pools;
 mod slots;
@@ -14,13 +15,14 @@ use crate::pgwire::Shared;
 use crate::role::{Role, Services};
 use crate::{machine, telemetry};
 use cluster::latency::{BOUNDS, Latencies};
+use cluster::proto::history::CheckOutcome;
 pub(crate) use page::CONTENT_TYPE;
 use page::Page;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// The page as it is now. The counters of sessions exist on the nodes that run them, and restart with each lease or epoch.
 /// Queries the file system, which may take its time.
-pub(crate) fn page(shared: &Shared) -> String {
+pub(crate) fn page(shared: &Shared, outcomes: &[CheckOutcome]) -> String {
     let (mut page, node) = (Page::default(), &shared.role.node.cluster);
     if let Some(services) = shared.role.services() {
         sessions_and_transactions(&mut page, &shared.role, &services);
@@ -44,6 +46,7 @@ pub(crate) fn page(shared: &Shared) -> String {
     spread::write(&mut page, &shared.role);
     encryption(&mut page, &shared.role);
     errors_and_lines(&mut page);
+    checks::write(&mut page, outcomes);
     page.text()
 }
 

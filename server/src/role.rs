@@ -20,6 +20,7 @@ mod services;
 mod tasks;
 mod view;
 
+use crate::checks::Checker;
 use crate::config::Config;
 use crate::http_client::{SagaHttpClient, SagaTargets};
 use crate::node::Node;
@@ -81,6 +82,7 @@ pub(crate) struct Role {
     ending: Ending,
     pub(crate) directory: Arc<Directory>,
     pub(crate) cpu: Arc<CpuMeter>,
+    pub(crate) checker: Arc<Checker>,
     /// Those of this node's last lease or epoch, while there are any.
     sessions: RwLock<Weak<Sessions>>,
     /// The process is to end.
@@ -129,6 +131,7 @@ impl Role {
                 }))
             }),
             node,
+            checker: Checker::new(role.clone()),
             cpu: Arc::new(CpuMeter::new(config.millicpus)),
             config,
             saga_client: Arc::new(SagaHttpClient::new(saga_targets)),

@@ -248,7 +248,8 @@ impl Host for RpcHost {
 
     fn history(&self, link: Link) {
         if let Some(listener) = self.0.upgrade() {
-            listener.shared.role.node.history.serve(link);
+            let role = &listener.shared.role;
+            role.node.history.serve(link, role.checker.clone());
         }
     }
 

@@ -9,6 +9,7 @@ use std::fmt::Write;
 use std::path::Path;
 
 use clap::{Arg, Command, CommandFactory};
+use server::checks::{Audience, CHECKS, Scope};
 use server::cli::Cli;
 
 use registry::Registry;
@@ -34,6 +35,34 @@ A test makes this page from the server's response (`server/tests/reference.rs`).
 | Metric | Type | Meaning |
 |---|---|---|
 ";
+
+const HEALTH_CHECKS: &str = "\
+# Checks
+
+These are the [health checks](../operating/health.md#checks) of `pg_checks`, `phantomdb doctor`, the console's Overview and the
+[alerts](../../packaging/monitoring/README.md). A test makes this page from `server/src/checks/list.rs`.
+
+| Check | Topic | Status | Fails if | Runs on | Open to | Alert |
+|---|---|---|---|---|---|---|
+";
+
+#[test]
+fn checks_are_up_to_date() {
+    let mut page = HEALTH_CHECKS.to_owned();
+    for it in CHECKS {
+        let nodes = if it.scope == Scope::Node { "each node" } else { "the leader" };
+        let roles = match it.audience {
+            Audience::Everyone => "all roles",
+            Audience::Monitors => "`pg_read_all_stats`",
+            Audience::Superusers => "superusers",
+        };
+        let alert = alerts::of_check(it.name).map_or("none".to_owned(), |alert| format!("`{alert}`"));
+        let (name, topic, status, condition) = (it.name, it.topic, it.level.name(), it.condition);
+        let _ =
+            writeln!(page, "| `{name}` | {topic} | {status} | {condition} | {nodes} | {roles} | {alert} |");
+    }
+    check("docs/reference/checks.md", &page);
+}
 
 #[test]
 fn options_are_up_to_date() {

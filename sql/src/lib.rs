@@ -43,12 +43,14 @@ pub mod subscriber;
 
 pub use distributed::{adopt_gateways, resume_gateway, serve_gateway, start_gateway};
 pub use sql_batch as batch;
-pub use sql_catalog::{cancel, catalog, ir, settings, statistics, txn_error};
+pub use sql_catalog::{cancel, catalog, ir, privilege, settings, statistics, txn_error};
 pub use sql_ddl::jobs::invalidate::before_reset;
 pub use sql_functions as functions;
 pub use sql_plan::{expr, plan, table};
 pub use sql_runtime::{access, capture, node, remote, resources, vector_index};
 pub use sql_state::{info, log, session_line, shared};
 pub use sql_syntax::{self as syntax, words};
-pub use sql_types::{Oid, Result, SqlError, SqlState, error, memory, oid, regex, registry, stack, types};
+pub use sql_types::{
+    Oid, Result, SqlError, SqlState, error, memory, oid, quote, regex, registry, stack, types,
+};
 pub use start::start;

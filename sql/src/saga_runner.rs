@@ -5,6 +5,10 @@
 
 mod env;
 mod pool;
+mod stuck;
+
+pub use crate::saga::log::StuckSaga;
+pub use stuck::stuck_sagas;
 
 use crate::saga::call::{CallError, HttpClient, Request, Response};
 use crate::saga::definition::Definition;
@@ -83,6 +87,12 @@ pub fn start(node: &Arc<SqlNode>, sessions: &Arc<Sessions>, http_client: Arc<dyn
     });
 }
 
+/// Whether a database is there, and has the tables of sagas in the current format.
+fn has_sagas(node: &SqlNode, database: Oid) -> bool {
+    let catalog = node.catalog.snapshot(database);
+    catalog.is_some_and(|catalog| catalog.schema(SAGA_SCHEMA).is_some() && !catalog.has_unmigrated_sagas())
+}
+
 /// Time from now until then.
 fn until(then: Timestamp) -> Duration {
     Duration::from_micros(u64::try_from(then.saturating_sub(now())).unwrap_or(0))
@@ -99,12 +109,13 @@ impl Runner {
                 has_clock_stepped = true;
                 freed.clear();
             }
-            let mut rest = POLL_INTERVAL;
+            let (mut rest, mut has_waiting) = (POLL_INTERVAL, false);
             let all = self.node.catalog.all().into_iter().map(|catalog| catalog.database);
-            let databases: Vec<Oid> = all.filter(|database| self.has_sagas(*database)).collect();
+            let databases: Vec<Oid> = all.filter(|database| has_sagas(&self.node, *database)).collect();
             for database in &databases {
                 match self.look(*database, &mut freed, has_clock_stepped).await {
-                    Ok(due) => rest = due.map_or(rest, |due| rest.min(until(due))),
+                    Ok(None) => {}
+                    Ok(Some(due)) => (rest, has_waiting) = (rest.min(until(due)), true),
                     Err(error) if self.sagas.is_closing() => tracing::debug!(%error, "sagas end"),
                     Err(error) => {
                         tracing::warn!(%error, "sagas that are due were not taken up");
@@ -115,6 +126,10 @@ impl Runner {
             if counted.is_none_or(|at: Instant| at.elapsed() >= COUNT_INTERVAL) && !databases.is_empty() {
                 self.count(&databases).await;
                 counted = Some(Instant::now());
+                // Without a recent timestamp, a failover would take this idle time for downtime, which prolongs deadlines.
+                if has_waiting && let Err(error) = self.node.db.now().await {
+                    tracing::debug!(%error, "sagas got no timestamp");
+                }
             }
             if self.pool.sweep() {
                 rest = rest.min(SHORT);
@@ -125,13 +140,6 @@ impl Runner {
                 () = tokio::time::sleep(rest) => {}
             }
         }
-    }
-
-    /// Whether a database is there, and has the tables of sagas in the current format.
-    fn has_sagas(&self, database: Oid) -> bool {
-        let catalog = self.node.catalog.snapshot(database);
-        catalog
-            .is_some_and(|catalog| catalog.schema(SAGA_SCHEMA).is_some() && !catalog.has_unmigrated_sagas())
     }
 
     /// Claims the due sagas of a database. Returns when the next one is due.
@@ -229,7 +237,7 @@ impl Runner {
     /// Drives a saga as far as it goes now, from what its log says. `None`: it is over, or somebody else's.
     async fn drive(self: &Arc<Runner>, database: Oid, saga: i64) -> Result<Option<(Timestamp, Claim)>, Lost> {
         let read = self.run_query(database, RunnerQuery::Read(saga)).await;
-        if read.is_err() && !self.has_sagas(database) {
+        if read.is_err() && !has_sagas(&self.node, database) {
             return Ok(None);
         }
         let read = read.map_err(|error| tracing::warn!(%error, saga, "a saga could not be read"));

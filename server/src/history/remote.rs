@@ -1,16 +1,17 @@
-//! A request for history on a connection of its own. Each message is its length, u32 BE, and a message of `history.proto`.
+//! A request for history or for checks on a connection of its own. Each message is its length, u32 BE, and a message of `history.proto`.
 
 use super::History;
+use crate::checks::{Checker, Demand};
 use cluster::NodeId;
 use cluster::net::{Link, Net};
-use cluster::proto::history::{Page, Request};
+use cluster::proto::history::{Page, Request, request::Kind};
 use prost::Message;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-const TIMEOUT: Duration = Duration::from_secs(3);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(3);
 /// A page is a segment and the current minute.
 const MAX_BYTES: usize = 16 << 20;
 const MAX_FIELDS: usize = 1 << 20;
@@ -22,23 +23,28 @@ impl History {
         net: Arc<Net>,
         node: NodeId,
         request: Request,
+        timeout: Duration,
     ) -> impl Future<Output = io::Result<Page>> + use<> {
         let asking = async move {
             let mut link = net.history_link(node).await.map_err(io::Error::other)?;
             write(&mut link, &request).await?;
             read(&mut link).await
         };
-        let asked = self.runtime.spawn(async { tokio::time::timeout(TIMEOUT, asking).await? });
+        let asked = self.runtime.spawn(async move { tokio::time::timeout(timeout, asking).await? });
         async { asked.await? }
     }
 
-    pub(crate) fn serve(self: &Arc<History>, mut link: Link) {
+    pub(crate) fn serve(self: &Arc<History>, mut link: Link, checker: Arc<Checker>) {
         let history = self.clone();
         let serving = async move {
-            let page = history.answer(read(&mut link).await?).await;
+            let request: Request = read(&mut link).await?;
+            let page = match request.kind {
+                Some(Kind::Checks(_)) => Page { checks: checker.run(Demand::FRESH).await, ..Page::default() },
+                _ => history.answer(request).await,
+            };
             write(&mut link, &page).await
         };
-        self.runtime.spawn(async { tokio::time::timeout(TIMEOUT, serving).await });
+        self.runtime.spawn(async { tokio::time::timeout(TIMEOUT + Demand::FRESH.patience, serving).await });
     }
 }
 

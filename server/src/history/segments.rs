@@ -119,7 +119,7 @@ impl Ring {
         let mut rest = &bytes[..];
         let all = std::iter::from_fn(|| decode(&mut rest)).inspect(|record| segment.add_time(record.time));
         let records = all.filter(|record| times.contains(&record.time)).collect();
-        Ok(Page { records, next: wanted.next().map(|(number, _)| *number), error: None })
+        Ok(Page { records, next: wanted.next().map(|(number, _)| *number), ..Page::default() })
     }
 }
 

@@ -15,7 +15,7 @@ pub(crate) use prometheus_text::CONTENT_TYPE;
 const DECIMAL_BOUNDS: [(&str, &str); 2] =
     [(r#"{le="2.5e-05"}"#, r#"{le="0.000025"}"#), (r#"{le="5e-05"}"#, r#"{le="0.00005"}"#)];
 
-type Labels = Vec<(&'static str, String)>;
+pub(super) type Labels = Vec<(&'static str, String)>;
 
 #[derive(Debug)]
 enum Sample {
@@ -88,6 +88,12 @@ impl Page {
     ) {
         let sample = |(of, value): (L, _)| (vec![(label, of.as_ref().to_owned())], Sample::Gauge(value));
         self.register(name, help, MetricType::Gauge, values.into_iter().map(sample));
+    }
+
+    /// One sample for each set of labels.
+    pub(super) fn labeled_gauges(&mut self, name: &str, help: &str, values: Vec<(Labels, f64)>) {
+        let samples = values.into_iter().map(|(labels, value)| (labels, Sample::Gauge(value)));
+        self.register(name, help, MetricType::Gauge, samples);
     }
 
     /// The page shows the name of a counter with `_total` behind it.

@@ -1,6 +1,7 @@
 //! The cluster as SQL sees it: rows for its views, and followers for its reads.
 
-use crate::history::History;
+use crate::checks::{self, Checker};
+use crate::history::{History, remote};
 use crate::spread::{Balancer, MetaLeaderClient};
 use crate::store::Store;
 use cluster::descriptor::Role;
@@ -11,7 +12,9 @@ use cluster::{NodeId, NodeStatus, Route, SpanSet};
 use futures::future::BoxFuture;
 use futures::{FutureExt, TryFutureExt};
 use sql::node::SqlOptions;
-use sql::shared::{Cluster, NodeRole, NodeRow, RangeRow, Recorder, Stream};
+use sql::privilege::disclosure::Viewer;
+use sql::shared::peers::block_on;
+use sql::shared::{CheckRow, Cluster, NodeRole, NodeRow, RangeRow, Recorder, Stream};
 use sql::{SqlError, SqlState};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
@@ -31,6 +34,7 @@ struct View {
     net: Option<Arc<Net>>,
     store: Arc<Store>,
     history: Arc<History>,
+    checker: Arc<Checker>,
     vectors: Arc<sql::vector_index::VectorStore>,
     /// Followers are chosen round-robin.
     dialed: AtomicUsize,
@@ -45,6 +49,7 @@ pub(super) fn sql_options(role: &super::Role, source: Source) -> SqlOptions {
         net,
         store,
         history: node.history.clone(),
+        checker: role.checker.clone(),
         vectors: node.vectors.store().clone(),
         dialed: AtomicUsize::new(0),
     });
@@ -161,12 +166,13 @@ impl Cluster for View {
     fn room_for_writes(&self) -> Option<u64> {
         let (voters, followers) =
             (self.cluster.ranges().get(cluster::keys::META)?.voters(), self.cluster.followers());
-        let is_full = |node: &&cluster::NodeId| match followers.get(*node) {
-            Some(follower) => follower.is_live && follower.has_full_disk,
+        // A voter that only restarts must not cost a slot, so a silent one counts once it is due to be replaced.
+        let lacks_room = |node: &&cluster::NodeId| match followers.get(*node) {
+            Some(follower) => follower.is_dead || follower.is_live && follower.has_full_disk,
             None => **node == self.cluster.id() && self.cluster.has_full_disk(),
         };
         // The others commit without a minority, and one of them takes over from a leader that is full.
-        match voters.len() - voters.iter().filter(is_full).count() {
+        match voters.len() - voters.iter().filter(lacks_room).count() {
             with_room if with_room <= voters.len() / 2 => Some(0),
             1 => self.store.disk_space().map(|disk| disk.free),
             _ => None,
@@ -187,9 +193,13 @@ impl Cluster for View {
             Some(net) => {
                 let failed =
                     |error: std::io::Error| SqlError::new(SqlState::CONNECTION_FAILURE, error.to_string());
-                self.history.ask(net, NodeId(node), request).map_err(failed).boxed()
+                self.history.ask(net, NodeId(node), request, remote::TIMEOUT).map_err(failed).boxed()
             }
         }
+    }
+
+    fn checks(&self, viewer: Viewer<'_>) -> sql::Result<Vec<CheckRow>> {
+        Ok(checks::rows(&block_on(self.checker.ask_all(self.nodes()))?, viewer))
     }
 
     fn set_node_state(

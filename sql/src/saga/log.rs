@@ -6,9 +6,7 @@ use super::store::{Fields, boolean, int4, int8, run_query, text, timestamp};
 use super::values::StepResult;
 use serde_json::Value;
 use sql_runtime::access::ExecContext;
-use sql_state::shared::backup_values::{micros_of, ts_of};
 use sql_types::{Result, SqlError, SqlState};
-use txn::TxnDb;
 
 const PHASES: [(&str, Phase); 5] = [
     ("calling", Phase::Calling),
@@ -40,6 +38,7 @@ pub(crate) struct Record {
     pub(crate) role: sql_types::Oid,
     pub(crate) revision: i32,
     pub(super) state: SagaState,
+    /// The stored form, which `deadline` explains.
     pub(super) deadline: Option<Timestamp>,
 }
 
@@ -79,8 +78,7 @@ fn state_named(name: &str, compensates: bool) -> Result<SagaState> {
 
 /// `None`: the saga is not `owner`'s any more.
 pub(crate) async fn read_saga(saga: i64, owner: i64, cx: &mut ExecContext<'_>) -> Result<Option<Record>> {
-    let select =
-        "SELECT definition, token::text, args::text, role, revision, state, compensates, deadline, started
+    let select = "SELECT definition, token::text, args::text, role, revision, state, compensates, deadline
         FROM pg_saga.saga WHERE id = $1 AND owner = $2";
     let Some(row) = run_query(select, &[int8(Some(saga)), int8(Some(owner))], cx).await?.rows.pop() else {
         return Ok(None);
@@ -90,16 +88,7 @@ pub(crate) async fn read_saga(saga: i64, owner: i64, cx: &mut ExecContext<'_>) -
     let (role, revision) = (sql_types::Oid(row.required_number()?), row.required_number()?);
     let state = state_named(&row.required_text()?, row.is_true())?;
     let args = serde_json::from_str(&args).map_err(damaged)?;
-    let (deadline, started) = (row.number(), row.required_number()?);
-    let deadline = deadline.map(|deadline| deadline.saturating_add(skipped_since(started, &cx.node.db)));
-    Ok(Some(Record { definition, token, args, role, revision, state, deadline }))
-}
-
-/// The microseconds by which the clock has been set forward since a time. They do not count toward a deadline.
-fn skipped_since(time: Timestamp, db: &TxnDb) -> i64 {
-    let (timeline, time) = (db.timeline(), ts_of(time));
-    let then = timeline.timestamps_at(time).pop();
-    then.map_or(0, |then| (micros_of(then) - micros_of(timeline.relative_timestamp(time))).max(0))
+    Ok(Some(Record { definition, token, args, role, revision, state, deadline: row.number() }))
 }
 
 pub(crate) async fn read_steps(
@@ -266,4 +255,30 @@ pub(crate) async fn count(state: SagaState, cx: &mut ExecContext<'_>) -> Result<
     let select = "SELECT count(*) FROM pg_saga.saga WHERE state = $1";
     let row = run_query(select, &[text(Some(state_name(state)))], cx).await?.rows.pop();
     row.map_or(Ok(0), |row| Fields::of(row).required_number())
+}
+
+/// A saga that waits for an operator.
+pub struct StuckSaga {
+    pub id: i64,
+    pub name: String,
+    /// The role that started it.
+    pub role: sql_types::Oid,
+    pub error: Option<String>,
+}
+
+/// Returns the first `max` stuck sagas.
+pub(crate) async fn stuck(max: usize, cx: &mut ExecContext<'_>) -> Result<Vec<StuckSaga>> {
+    let select = "SELECT s.id, s.name, s.role,
+            (SELECT t.error FROM pg_saga.step t WHERE t.saga = s.id AND t.error IS NOT NULL
+                AND t.state NOT IN ('done', 'skipped') ORDER BY t.began DESC LIMIT 1)
+        FROM pg_saga.saga s WHERE s.state = 'stuck' ORDER BY s.id LIMIT $1";
+    let saga = |mut row: Fields| {
+        Ok(StuckSaga {
+            id: row.required_number()?,
+            name: row.required_text()?,
+            role: sql_types::Oid(row.required_number()?),
+            error: row.text(),
+        })
+    };
+    run_query(select, &[int4(max)], cx).await?.rows.into_iter().map(Fields::of).map(saga).collect()
 }

@@ -37,7 +37,7 @@ pub mod system;
 mod wait;
 mod xids;
 
-pub use self::cluster::{Cluster, NodeRole, NodeRow, RangeRow, SingleNode, Stream};
+pub use self::cluster::{CheckRow, Cluster, NodeRole, NodeRow, RangeRow, SingleNode, Stream};
 pub use activity::{Peer, Phase};
 pub use configured::{Configured, Mapping, MappingRow, MappingsReader, RuleFields, RuleRow, RulesReader};
 pub use exports::{ExportedSnapshot, ExportedSnapshots, Exports};

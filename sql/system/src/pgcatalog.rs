@@ -8,7 +8,7 @@
 //! - a file for each group of catalogs: `relation`, `attribute`, `types`, `index`, `constraint`,
 //!   `aggregate`, `cast`, `collation`, `operator`, `operator_family`, `rewrite`, `changed_builtins`, `foreign_data`,
 //!   `depend`, `role`, `routine`, `trigger` with `key_triggers`, `event_trigger`, `policy`, `publication`, `extension`, `partition`, `database`, `sequence`, `text_search` with `token_type`, `comment`; the
-//!   views over them in `views`, `settings`, `activity`, `statistics`, `jobs`, `saga`, `backups`, `encryption`, `cluster`.
+//!   views over them in `views`, `settings`, `activity`, `statistics`, `jobs`, `saga`, `backups`, `encryption`, `cluster`, `checks`.
 //! - `history_pages`: fetches the records of all nodes.
 //! - `versions`: the columns that came after PostgreSQL 15.
 //! - `address`: the objects that a descriptor holds; `parts`: the descriptor that holds one.
@@ -23,6 +23,7 @@ mod backups;
 mod cache;
 pub mod cast;
 mod changed_builtins;
+mod checks;
 mod cluster;
 pub mod collation;
 mod column_statistics;

@@ -2,7 +2,6 @@
   import CircleCheck from '@lucide/svelte/icons/circle-check';
   import CircleQuestionMark from '@lucide/svelte/icons/circle-question-mark';
   import TriangleAlert from '@lucide/svelte/icons/triangle-alert';
-  import { onDestroy } from 'svelte';
   import { status } from '../../api/node';
   import { POLL_MS, Resource } from '../../state/resource.svelte';
   import { href } from '../../state/route.svelte';
@@ -10,61 +9,57 @@
   import { plural } from '../../ui/format';
   import Loaded from '../../ui/Loaded.svelte';
   import Charts from './Charts.svelte';
-  import { health, unknown, type Finding } from './checks';
-  import { stuckSagas } from './sagas';
+  import { health, type Item } from './checks';
 
-  /** The check of sagas opens a session in each database. */
-  const SAGAS_MS = 15_000;
-  const TONES = { critical: 'bad', warning: 'warning', unknown: 'muted' } as const;
+  const SHOWN_FINDINGS = 3;
+  const TONES = { problem: 'bad', warning: 'warning', unknown: 'muted' } as const;
 
   const node = new Resource(status, POLL_MS);
   const leader = $derived(node.data?.leader);
   const resource = new Resource(async () => health(leader === undefined ? (await status()).leader : leader), POLL_MS);
-  const leaving = new AbortController();
-  onDestroy(() => leaving.abort());
-  const sagas = new Resource(async () => (leader ? stuckSagas(leaving.signal) : undefined), SAGAS_MS);
 
-  const findings = $derived.by(() => {
-    const all = [
-      ...(resource.data?.findings ?? []),
-      ...(sagas.error ? [unknown('Sagas', sagas.error.message)] : (sagas.data ?? [])),
+  function verdict(items: Item[]): string {
+    const count = (status: Item['status']): number => items.filter((item) => item.status === status).length;
+    const found = (['problem', 'warning'] as const).filter(count).map((status) => plural(count(status), status));
+    const sentences = [
+      ...(found.length ? [`${found.join(' and ')} found.`] : []),
+      ...(count('unknown') || resource.isStale ? ['Not all checks could run.'] : []),
     ];
-    return Object.keys(TONES).flatMap((severity) => all.filter((it) => it.severity === severity));
-  });
-
-  function verdict(all: Finding[]): string {
-    const problems = all.filter(({ severity }) => severity !== 'unknown').length;
-    if (problems) return `${plural(problems, 'problem')} found.`;
-    if (all.length || resource.isStale) return 'Not all checks could run.';
-    return sagas.data ? 'All checks pass.' : 'The checks are running.';
+    return sentences.join(' ') || 'All checks pass.';
   }
 </script>
 
 <div class="page">
   <section class="card" aria-label="Health">
     <Loaded {resource}>
-      {#snippet children({ state })}
+      {#snippet children({ state, items })}
         <div class="state row">
-          {#if resource.isStale || (!findings.length && !sagas.data)}<CircleQuestionMark
-              size={24}
-              color="var(--muted)"
-            />
-          {:else if findings.length}<TriangleAlert size={24} color="var(--{TONES[findings[0].severity]})" />
+          {#if resource.isStale || items[0]?.status === 'unknown'}<CircleQuestionMark size={24} color="var(--muted)" />
+          {:else if items.length}<TriangleAlert size={24} color="var(--{TONES[items[0].status]})" />
           {:else}<CircleCheck size={24} color="var(--good)" />{/if}
           <div>
             <h2>{state}</h2>
-            <p class="muted">{verdict(findings)} Disk, memory and open files are checked only on this node.</p>
+            <p class="muted">{verdict(items)}</p>
           </div>
         </div>
-        {#each findings as { severity, summary, action, screen, database } (summary)}
-          <div class="problem row wrap">
-            <Badge tone={TONES[severity]} text={severity} />
-            <p class="grow">{summary} <span class="muted">{action}</span></p>
-            {#if screen}<a class="button small" href={href(screen, database ? { db: database } : {})}>
-                Open {screen}
-              </a>{/if}
-          </div>
-        {/each}
+        <ul>
+          {#each items as { status, check, findings, advice, screen, database }, at (at)}
+            <li class="row wrap">
+              <Badge tone={TONES[status]} text={status} />
+              <div class="grow">
+                {#each findings.slice(0, SHOWN_FINDINGS) as finding, at (at)}<p>{finding}</p>{/each}
+                {#if findings.length > SHOWN_FINDINGS}<p>And {findings.length - SHOWN_FINDINGS} more.</p>{/if}
+                <p class="muted">
+                  {#each advice.split('`') as part, at (at)}{#if at % 2}<code>{part}</code>{:else}{part}{/if}{/each}
+                  {#if check}(<code>{check}</code>){/if}
+                </p>
+              </div>
+              {#if screen}<a class="button small" href={href(screen, database ? { db: database } : {})}>
+                  Open {screen}
+                </a>{/if}
+            </li>
+          {/each}
+        </ul>
       {/snippet}
     </Loaded>
   </section>
@@ -83,8 +78,16 @@
     font-size: 16px;
     line-height: 24px;
   }
-  .problem {
+  ul {
+    margin: 0;
+    padding: 0;
+  }
+  li {
     padding: 8px 16px;
     border-top: 1px solid var(--border);
+  }
+  .grow {
+    flex-basis: 240px;
+    overflow-wrap: anywhere;
   }
 </style>

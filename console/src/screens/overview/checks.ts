@@ -1,15 +1,18 @@
-// The checks of the Overview screen. Their thresholds are those of `packaging/monitoring/alerts.yaml`, applied to the present moment.
+// Arranges the server's checks (`pg_checks`) for the Overview screen. The console has no check of its own.
 
-import { entries } from '../../api/catalog';
+import { entries, type Entry } from '../../api/catalog';
 import { diagnostic } from '../../api/http';
-import { metrics, nodes, type Metric, type Node } from '../../api/node';
-import { percent, plural } from '../../ui/format';
+import { metrics, nodes } from '../../api/node';
 
-export interface Finding {
-  /** A check that could not run is `unknown`. */
-  severity: 'critical' | 'warning' | 'unknown';
-  summary: string;
-  action: string;
+const STATUSES = ['problem', 'warning', 'unknown'] as const;
+
+/** A check that fails, or all the checks that are unknown for one reason. */
+export interface Item {
+  status: (typeof STATUSES)[number];
+  /** This is the name of the check, as in `pg_checks` and the metrics. */
+  check?: string;
+  findings: string[];
+  advice: string;
   screen?: string;
   /** The screen shows it in this database. */
   database?: string;
@@ -18,222 +21,83 @@ export interface Finding {
 export interface Health {
   /** One sentence. */
   state: string;
-  findings: Finding[];
+  items: Item[];
 }
 
-/** A check that counts the rows of `source`, which should have none. */
-interface Count extends Omit<Finding, 'summary'> {
-  noun: string;
-  state: string;
-  source: string;
+/** The screen that shows more about a topic. */
+const SCREENS: Record<string, string | undefined> = {
+  nodes: 'cluster',
+  ranges: 'cluster',
+  replication: 'cluster',
+  versions: 'cluster',
+  backups: 'backups',
+  jobs: 'work',
+  sagas: 'work',
+  slots: 'work',
+  transactions: 'activity',
+  connections: 'activity',
+};
+
+const LIST = new Intl.ListFormat('en-GB');
+
+/** A finding that begins with a qualified name keeps its case. */
+function sentence(text: string): string {
+  return `${text.replace(/^[a-z](?=[a-z]*[ ,])/, (letter) => letter.toUpperCase())}.`;
 }
 
-const VOTERS = 'Bring back the voters that are down, and stop no node that a range needs.';
-const SCHEDULES = { noun: 'backup schedule', screen: 'backups' };
-const RANGES = { noun: 'range', screen: 'cluster' };
-const SLOTS = { noun: 'replication slot', screen: 'work' };
-/** By default the limit is a tenth of the leader's disk. `$1` is the size of this node's, which is usually the same. */
-const SLOT_LIMIT = `coalesce(nullif(pg_size_bytes(current_setting('max_slot_wal_keep_size')), -1), $1::float8 / 10)`;
-const COUNTS: Count[] = [
-  {
-    ...RANGES,
-    severity: 'critical',
-    state: 'unavailable',
-    source: `ranges WHERE state = 'unavailable'`,
-    action: VOTERS,
-  },
-  {
-    ...RANGES,
-    severity: 'warning',
-    state: 'under-replicated',
-    source: `ranges WHERE state = 'under-replicated'`,
-    action: VOTERS,
-  },
-  {
-    ...RANGES,
-    severity: 'warning',
-    state: 'not placed as asked, so rows may be outside their regions',
-    source: `ranges WHERE state = 'unmet'`,
-    action: 'Add nodes, or change the tablespace.',
-  },
-  {
-    ...SLOTS,
-    severity: 'critical',
-    state: 'lost',
-    source: `pg_replication_slots WHERE wal_status = 'lost'`,
-    action: 'Drop it, create a new one, and copy the tables again.',
-  },
-  {
-    ...SLOTS,
-    severity: 'warning',
-    state: 'close to being lost',
-    source: `pg_replication_slots WHERE wal_status <> 'lost' AND safe_wal_size < ${SLOT_LIMIT} / 2`,
-    action: 'Restart its consumer, or drop it.',
-  },
-  {
-    ...SCHEDULES,
-    severity: 'critical',
-    state: 'failing',
-    source: 'pg_backup_schedules WHERE error IS NOT NULL',
-    action: 'Its error says why.',
-  },
-  {
-    ...SCHEDULES,
-    severity: 'warning',
-    state: 'paused',
-    source: 'pg_backup_schedules WHERE paused',
-    action: 'It takes no backups until it is resumed.',
-  },
-  {
-    ...SCHEDULES,
-    severity: 'critical',
-    state: 'overdue',
-    source: `pg_backup_schedules WHERE last_backup < now() - 2 * every - interval '10min'`,
-    action: 'See whether it is paused, failing or slow.',
-  },
-  {
-    ...SCHEDULES,
-    severity: 'warning',
-    state: 'still without a backup',
-    source: 'pg_backup_schedules WHERE last_backup IS NULL',
-    action: 'Nothing can be restored from it before the first one ends.',
-  },
-  {
-    ...SCHEDULES,
-    severity: 'critical',
-    state: 'more than a minute behind with the archive',
-    source: `pg_backup_schedules WHERE archived_until < now() - interval '1min'`,
-    action: 'Check that the location is reachable and fast enough.',
-  },
-  {
-    noun: 'job',
-    screen: 'work',
-    severity: 'warning',
-    state: 'failing',
-    source: `pg_jobs WHERE error IS NOT NULL AND command NOT LIKE 'BACKUP SCHEDULE %'`,
-    action: 'Its error says why.',
-  },
-  {
-    noun: 'session',
-    screen: 'activity',
-    severity: 'warning',
-    state: 'waiting for a lock',
-    source: `pg_stat_activity WHERE cardinality(pg_blocking_pids(pid)) > 0 AND coalesce(query_start < now() - interval '5s', true)`,
-    action: 'The root of the blocking tree holds it.',
-  },
-];
-
-export function counted(count: number, noun: string): string {
-  return `${plural(count, noun)} ${count === 1 ? 'is' : 'are'}`;
+function groups(rows: Entry[], key: (row: Entry) => string): Entry[][] {
+  const byKey = new Map<string, Entry[]>();
+  for (const row of rows) byKey.set(key(row), [...(byKey.get(key(row)) ?? []), row]);
+  return [...byKey.values()];
 }
 
-export function unknown(subject: string, action: string): Finding {
-  return { severity: 'unknown', summary: `${subject} could not be checked.`, action };
+function failing(rows: Entry[]): Item {
+  const [{ status, name, topic, advice, datname }] = rows;
+  const findings = rows.map(({ finding }) => sentence(finding));
+  return { status: status as Item['status'], check: name, findings, advice, screen: SCREENS[topic], database: datname };
 }
 
-function valueOf(samples: Metric[], name: string): number {
-  return Number(samples.find((it) => it.name === `phantomdb_${name}`)?.value);
+function unknown(subjects: string[], reason: string): Item {
+  const findings = [sentence(`${LIST.format(new Set(subjects))} could not be checked in full`)];
+  return { status: 'unknown', findings, advice: sentence(reason) };
 }
 
-/** Without a leader it runs no SQL, which would wait for one. */
-export async function health(leader: number | null): Promise<Health> {
-  const samples = await metrics();
-  if (leader === null) {
-    const action = 'Bring back a majority of the voters, or the network between them.';
-    return {
-      state: 'No statement can run.',
-      findings: [{ severity: 'critical', summary: 'This node knows no leader.', action }, ...ofNode(samples)],
-    };
+async function checks(): Promise<Item[]> {
+  const rows = await entries(
+    `SELECT name, topic, status, datname, finding, advice FROM pg_checks WHERE status <> 'ok'`,
+  );
+  return STATUSES.flatMap((status) => {
+    const own = rows.filter((row) => row.status === status);
+    if (status !== 'unknown') return groups(own, (row) => `${row.name} ${row.datname}`).map(failing);
+    return groups(own, (row) => row.finding).map((same) =>
+      unknown(
+        same.map((row) => row.topic),
+        same[0].finding,
+      ),
+    );
+  });
+}
+
+/** No SQL runs, but the node's metrics still name its own checks that fail. */
+async function withoutLeader(): Promise<Health> {
+  const advice = 'Bring back a majority of the voters, or the network between them.';
+  const items: Item[] = [{ status: 'problem', findings: ['This node knows no leader.'], advice }];
+  for (const { name, value } of await metrics()) {
+    const check = /^phantomdb_check_findings\{check="(\w+)"/.exec(name)?.[1];
+    if (check && value !== '0')
+      items.push({ status: 'warning', check, findings: ['A check fails on this node.'], advice: '' });
   }
-  const failed = (error: unknown): Finding[] => [
-    unknown('Ranges, slots, backups, jobs and sessions', diagnostic(error).message),
-  ];
-  const [members, others] = await Promise.all([nodes(), ofCluster(samples).catch(failed)]);
+  return { state: 'No statement can run.', items };
+}
+
+export async function health(leader: number | null): Promise<Health> {
+  if (leader === null) return withoutLeader();
+  const failed = (error: unknown): Item[] => [unknown(['the cluster'], diagnostic(error).message)];
+  const [members, items] = await Promise.all([nodes(), checks().catch(failed)]);
   const live = members.filter((node) => node.live === 't').length;
   const state =
     members.length === 1
       ? 'The node is running.'
       : `${live} of ${members.length} nodes are live, and node ${leader} leads.`;
-  return { state, findings: [...ofMembers(members), ...ofTolerance(members), ...ofNode(samples), ...others] };
-}
-
-async function ofCluster(samples: Metric[]): Promise<Finding[]> {
-  const counts = COUNTS.map(({ source }, at) => `(SELECT count(*) FROM ${source}) AS "${at}"`);
-  const [found] = await entries(
-    `
-    SELECT * FROM (WITH ranges AS MATERIALIZED (SELECT state FROM pg_ranges) SELECT ${counts.join(', ')},
-      (SELECT count(*) FROM pg_stat_activity)::float8 / current_setting('max_connections')::int AS connections) c`,
-    [String(valueOf(samples, 'disk_total_bytes'))],
-  );
-  const findings: Finding[] = COUNTS.flatMap((check, at) =>
-    found[at] === '0' ? [] : { ...check, summary: `${counted(Number(found[at]), check.noun)} ${check.state}.` },
-  );
-  if (Number(found.connections) <= 0.8) return findings;
-  const summary = `${percent(found.connections)} of the connections are taken.`;
-  return [...findings, { severity: 'warning', summary, action: 'Shrink the pools, or raise --max-connections.' }];
-}
-
-function ofMembers(members: Node[]): Finding[] {
-  return members
-    .filter((node) => node.live === 'f' || node.caught_up === 'f')
-    .map((node) => {
-      const [state, action] =
-        node.live === 'f'
-          ? ['does not respond, or its disk is full', 'Start it, or decommission it if it is gone for good.']
-          : ['is catching up', 'Do not restart other nodes until it has caught up.'];
-      return { severity: 'warning', summary: `Node ${node.id} ${state}.`, action, screen: 'cluster' };
-    });
-}
-
-function ofTolerance(members: Node[]): Finding[] {
-  if (members.length === 1) return [];
-  const live = members.filter((node) => node.live !== 'f');
-  if (live.some((node) => !node.can_stop))
-    return [unknown('Whether another node may fail', 'The leader does not report it.')];
-  const needed = live.filter((node) => node.can_stop === 'f');
-  if (!needed.length) return [];
-  const summary = `One more failure would stop statements: that of node ${needed.map(({ id }) => id).join(' or ')}.`;
-  return [
-    {
-      severity: 'warning',
-      summary,
-      action: `Node ${needed[0].id} cannot stop, because ${needed[0].reason}.`,
-      screen: 'cluster',
-    },
-  ];
-}
-
-function ofNode(samples: Metric[]): Finding[] {
-  const value = (name: string): number => valueOf(samples, name);
-  const disk = value('disk_free_bytes') / value('disk_total_bytes');
-  const files = value('open_files') / value('open_files_limit');
-  const memory = value('memory_resident_bytes') / (1.25 * value('memory_budget_bytes') + 2 ** 28);
-  /** Each check has its subject, and a number that is negative if it fails. */
-  const checks: [string, number, Finding['severity'], string, string][] = [
-    [
-      'disk',
-      disk - 0.1,
-      'critical',
-      `has ${percent(disk)} of its disk left`,
-      'Enlarge the volume or drop tables, and end old transactions.',
-    ],
-    [
-      'file descriptors',
-      0.9 - files,
-      'warning',
-      `has ${percent(files)} of its file descriptors open`,
-      'Raise the limit and restart the node.',
-    ],
-    [
-      'memory',
-      1 - memory,
-      'warning',
-      'holds much more memory than --memory',
-      'Close idle sessions, or lower --memory.',
-    ],
-  ];
-  return checks.flatMap(([subject, margin, severity, state, action]) => {
-    if (Number.isNaN(margin)) return unknown(`The ${subject} of this node`, 'The system does not report it.');
-    return margin < 0 ? { severity, summary: `This node ${state}.`, action } : [];
-  });
+  return { state, items };
 }

@@ -5,6 +5,7 @@ use cluster::members::MemberState;
 use cluster::net::{LostRange, Status};
 use cluster::proto::history::{Page, Request};
 use futures::future::BoxFuture;
+use sql_catalog::privilege::disclosure::Viewer;
 use sql_types::{Result, SqlError};
 use std::fmt::Debug;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -71,6 +72,11 @@ pub trait Cluster: Send + Sync {
         Box::pin(async { Err(SqlError::not_built("history in a store without nodes")) })
     }
 
+    /// Runs the checks on all nodes, and returns what the viewer may see of them. It blocks for a few seconds at most.
+    fn checks(&self, _viewer: Viewer<'_>) -> Result<Vec<CheckRow>> {
+        Ok(Vec::new())
+    }
+
     /// Ends when the state is on record. With `may_shrink`, fewer than three nodes may be left.
     fn set_node_state(
         &self,
@@ -116,6 +122,20 @@ impl Debug for dyn Cluster {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("Cluster")
     }
+}
+
+/// A row of `pg_checks`: a finding, a reason why a check is unknown, or a check that has passed.
+#[derive(Clone, Debug, PartialEq)]
+pub struct CheckRow {
+    pub name: &'static str,
+    pub topic: &'static str,
+    /// `ok`, `warning`, `problem` or `unknown`.
+    pub status: &'static str,
+    /// It is false in the row that says that the viewer may not run the check.
+    pub is_permitted: bool,
+    pub database: Option<String>,
+    pub finding: Option<String>,
+    pub advice: Option<&'static str>,
 }
 
 /// A row of `pg_nodes`. `None`: not known.

@@ -100,7 +100,8 @@ fn write(cx: &mut ExecContext<'_>, key: Key, record: &impl Serialize) -> Result<
     Ok(())
 }
 
-pub(super) async fn read(view: &ReadView, subscription: Oid) -> Result<Option<Progress>> {
+/// Returns `None` if the view does not have the subscription.
+pub async fn read(view: &ReadView, subscription: Oid) -> Result<Option<Progress>> {
     let row = view.get(&key_of(0, &[subscription])).await.map_err(txn_error)?;
     row.map(|row| serde_json::from_slice(&row).map_err(damaged)).transpose()
 }
