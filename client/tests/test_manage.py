@@ -4,7 +4,7 @@ import json
 from typing import Any
 
 from selection import short
-from support import TIMEOUT, Case
+from support import PASSWORD, TIMEOUT, Case
 
 
 class Manage(Case):
@@ -34,6 +34,7 @@ class Manage(Case):
             self.until("SELECT paused FROM pg_backup_schedules", paused)
         self.cli("job", "pause", job, code=1)
 
+    @short
     def test_the_doctor_finds_a_stuck_saga(self) -> None:
         self.sql("""CREATE TABLE t AS SELECT 0 AS n; CREATE SEQUENCE ids MAXVALUE 100 START 99; SELECT nextval('ids');
             CREATE SAGA s() AS (STEP a DO $$ SELECT 1 $$ PIVOT, STEP b DO $$ SELECT 1 / n FROM t $$ RETRY (max 1))""")
@@ -41,6 +42,9 @@ class Manage(Case):
         self.until("SELECT count(*) FROM pg_sagas WHERE state = 'stuck'", "3")
         checks = {check["check"]: check["status"] for check in self.ask("doctor", code=1)}
         self.assertEqual([checks[name] for name in ["nodes", "sequences", "sagas"]], ["ok", "warning", "problem"])
+        self.assertIn(f"is stuck in {self.database}", self.cli("doctor", "--url", "postgresql:///postgres", code=1))
+        self.sql(f"CREATE USER {self.database} PASSWORD '{PASSWORD}'")
+        self.assertIn("unknown  sagas", self.cli("doctor", "--url", f"postgresql://{self.database}@/postgres"))
         self.assertEqual(len(self.ask("saga", "list")), 3)
         self.assertIn("division by zero", self.cli("saga", "steps", sagas[0]))
         self.sql("UPDATE t SET n = 1")

@@ -6,6 +6,7 @@ import { execFile } from 'node:child_process';
 import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expectAccessible } from './accessibility.ts';
+import { SHORT } from './fixtures.ts';
 import { BINARY, Node, PASSWORD } from './node.ts';
 
 const STUCK_SAGA = `CREATE SAGA ship() AS (STEP pay DO $$ SELECT 1 $$ PIVOT, STEP send DO $$ SELECT 'm4rker'::text::int $$ RETRY (max 1));
@@ -21,6 +22,8 @@ interface Topic {
 /** Looks at a cluster through one of its nodes. */
 class Observer {
   readonly health: Locator;
+  /** The last finding of each check that has failed. */
+  readonly #findings = new Map<string, RegExp>();
 
   private constructor(
     private readonly page: Page,
@@ -73,17 +76,23 @@ class Observer {
     ]);
     expect(topics[topic].findings.join('\n')).toMatch(finding);
     expect(topics[topic].status).not.toBe('ok');
+    this.#findings.set(check, finding);
     if (status === 'problem') expect([topics[topic].status, code]).toEqual(['problem', 1]);
     await expect(this.item(check)).toContainText(new RegExp(`${status}.*${finding.source}`, 'is'));
   }
 
-  /** Waits until the checks pass. `doctor` has none of their findings if it has exactly those of the other checks. */
+  /** Waits until the checks pass, and expects their earlier findings to be gone from all three. */
   async passes(...checks: string[]): Promise<void> {
     for (const check of checks) await expect.poll(() => this.metric(check), { message: check }).toBe(0);
     const rows = `SELECT DISTINCT status FROM pg_checks WHERE name IN ('${checks.join(`', '`)}')`;
     await expect.poll(() => this.nodes[0].admin.sql(rows)).toBe('ok');
     await expect(this.health.getByRole('heading')).toBeVisible();
-    for (const check of checks) await expect(this.item(check)).toBeHidden();
+    const printed = JSON.stringify((await this.doctor()).topics);
+    for (const check of checks) {
+      await expect(this.item(check)).toBeHidden();
+      const finding = this.#findings.get(check);
+      if (finding) expect(printed).not.toMatch(finding);
+    }
   }
 
   inspect(name: string): Promise<void> {
@@ -128,12 +137,16 @@ test('a stuck saga in another database, a sequence, a subscription, and what a r
 }) => {
   const [node, observer] = await alone();
   await observer.passes('saga_stuck', 'sequence_near_end', 'subscription_failing');
-  await node.admin.sql('CREATE DATABASE shop; CREATE USER clerk; GRANT CREATE ON SCHEMA public TO clerk; GRANT CREATE ON DATABASE postgres TO clerk');
+  await node.admin.sql(
+    'CREATE DATABASE shop; CREATE USER clerk; GRANT CREATE ON SCHEMA public TO clerk; GRANT CREATE ON DATABASE postgres TO clerk',
+  );
   const shop = node.database('shop');
   await shop.sql(`${STUCK_SAGA} CREATE SEQUENCE down MINVALUE -100 INCREMENT -1 START -99; SELECT nextval('down')`);
   await observer.fails('saga_stuck', /saga 1 \(ship\) is stuck in shop: .*m4rker/);
   await observer.fails('sequence_near_end', /public.down is at -99 of -100 in shop/);
-  await shop.sql(`CREATE TABLE narrow (id int); CREATE SEQUENCE wide OWNED BY narrow.id; SELECT setval('wide', 2147483000)`);
+  await shop.sql(
+    `CREATE TABLE narrow (id int); CREATE SEQUENCE wide OWNED BY narrow.id; SELECT setval('wide', 2147483000)`,
+  );
   await observer.fails('sequence_near_end', /public.wide is at 2147483000 of 2147483647 in shop/);
   await shop.sql(`CREATE SUBSCRIPTION feed CONNECTION '${node.url('m4rker')}' PUBLICATION none WITH (connect = false);
     ALTER SUBSCRIPTION feed ENABLE`);
@@ -326,7 +339,7 @@ test('the leader keeps changing', async ({ three, page }) => {
   await observer.fails('leader_changes', /has seen \d+ changes of the leader/);
 });
 
-test('each check with an alert has a test here', () => {
+test('each check with an alert has a test here', SHORT, () => {
   const read = (path: string): string => readFileSync(`${import.meta.dirname}/${path}`, 'utf8');
   const checks = [...read('../../packaging/monitoring/alerts.yaml').matchAll(/check=\\"(\w+)/g)].map(
     ([, name]) => name,
