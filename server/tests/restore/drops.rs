@@ -21,7 +21,7 @@ async fn committed_drops_are_listed_by_the_names_that_a_backup_has() {
         "begin; savepoint s; truncate kept; rollback to s; create table own (a int); drop table own; commit",
         "alter table kept alter a type text; drop table passing",
         "set search_path = s, public; drop table t, u; reset search_path",
-        "truncate t cascade",
+        "truncate t cascade; truncate child",
         "alter table old rename to new; drop table new",
         "drop table p1",
         "drop table p",

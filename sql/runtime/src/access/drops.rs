@@ -103,7 +103,7 @@ pub(super) async fn rows(source: &CatalogSource<'_>, view: &VirtualTable) -> Res
     let (mut txn, timeline) = (node.db.begin(TxnOptions::default()), node.db.timeline());
     txn.start_statement();
     let mut scan = txn.view().scan(drop_records(), Direction::Forward);
-    let (mut block, mut rows) = (KvBlock::default(), vec![]);
+    let (mut block, mut rows, mut listed) = (KvBlock::default(), vec![], FxHashSet::default());
     while scan.next_block(BLOCK_ROWS, BLOCK_BYTES, &mut block).await.map_err(txn_error)? {
         let mut shown = Vec::with_capacity(block.len());
         for (key, row) in block.iter() {
@@ -118,7 +118,10 @@ pub(super) async fn rows(source: &CatalogSource<'_>, view: &VirtualTable) -> Res
             // The record may have been trimmed since the scan.
             let (Some(_), LatestSource::Committed(ts)) = (version.row, version.source) else { continue };
             let time = timeline.time_of(ts);
-            rows.extend(record.tables.iter().map(|(schema, table)| {
+            // A transaction may truncate a table several times.
+            let is_new =
+                |it: &&(String, String)| listed.insert((ts.0, record.command.keyword(), (*it).clone()));
+            rows.extend(record.tables.iter().filter(is_new).map(|(schema, table)| {
                 let known = [
                     ("commit_id", Datum::Int8(time.0.cast_signed())),
                     ("committed", time_of(time)),
