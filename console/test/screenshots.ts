@@ -1,6 +1,7 @@
-// Pictures of the demo. All screens go to `test-results`, in both themes and two widths; those of the manual are copied to `docs/images`.
+// Pictures of the demo. All screens go to `test-results`, in both themes and three widths; those of the manual are copied to `docs/images`.
 
 import { copyFile } from 'node:fs/promises';
+import { PHONE } from './accessibility.ts';
 import { expect, test } from './fixtures.ts';
 
 const MANUAL = {
@@ -42,6 +43,7 @@ test('screenshots', async ({ ui, cluster, page }, info) => {
     await ui.loaded();
     await page.mouse.move(0, 0);
     for (const [colorScheme, width] of [
+      ['dark', PHONE.width],
       ['light', 800],
       ['dark', 1440],
       ['light', 1440],

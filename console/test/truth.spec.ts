@@ -2,7 +2,7 @@
 
 import { runnable } from '../src/screens/statements/runnable.ts';
 import { PHONE } from './accessibility.ts';
-import { expect, SCREENS, SHORT, test } from './fixtures.ts';
+import { expect, SCREENS, test } from './fixtures.ts';
 
 const STUCK_SAGA = `CREATE TABLE parcels (id int PRIMARY KEY); INSERT INTO parcels VALUES (0);
   CREATE SAGA ship(id int) AS (STEP pay DO $$ SELECT 1 $$ PIVOT, STEP send DO $$ INSERT INTO parcels VALUES ($id) $$ RETRY (max 1));
@@ -74,31 +74,27 @@ test('History stays at its time, and restores rows that refer to each other afte
   expect(await db.sql('TABLE staff ORDER BY id')).toBe('1|2|ann|5\n2|3|bob|5\n3|2|cy|5');
 });
 
-test(
-  'each dropped table is restored with its last commit, whatever the search path',
-  SHORT,
-  async ({ ui, db }, info) => {
-    await db.sql(`CREATE SCHEMA shop; CREATE TABLE items AS SELECT 'public' AS s; CREATE TABLE shop.items (s text);
+test('each dropped table is restored with its last commit, whatever the search path', async ({ ui, db }, info) => {
+  await db.sql(`CREATE SCHEMA shop; CREATE TABLE items AS SELECT 'public' AS s; CREATE TABLE shop.items (s text);
     CREATE TABLE shop.tags (); CREATE SCHEMA old; CREATE TABLE old.notes AS SELECT 'old' AS s;
     CREATE BACKUP SCHEDULE archived TO '${info.outputPath('backups')}'`);
-    await ui.logIn();
-    await ui.open('Backups');
-    await expect(ui.panel('Backups').locator('tbody tr')).toHaveCount(1);
-    await db.sql(
-      `SET search_path = shop; INSERT INTO items VALUES ('last'); DROP TABLE tags, items; DROP SCHEMA old CASCADE`,
-    );
-    const losses = ui.panel('Dropped and truncated tables').locator('tbody tr');
-    await expect(losses).toHaveText([/^old\.notes/, /^shop\.items/, /^shop\.tags/]);
-    await ui.inspect('losses');
-    await ui.click('Restore', losses.nth(1));
-    await expect(ui.dialog).toContainText('every commit before the loss');
-    await ui.inspect('restore-loss');
-    await ui.confirm('before_commit');
-    await ui.click('Dismiss');
-    await ui.submit('Restore', {}, 'CREATE SCHEMA "old"', losses.first());
-    expect(await db.sql('DROP BACKUP SCHEDULE archived; TABLE shop.items; TABLE old.notes')).toBe('last\nold');
-  },
-);
+  await ui.logIn();
+  await ui.open('Backups');
+  await expect(ui.panel('Backups').locator('tbody tr')).toHaveCount(1);
+  await db.sql(
+    `SET search_path = shop; INSERT INTO items VALUES ('last'); DROP TABLE tags, items; DROP SCHEMA old CASCADE`,
+  );
+  const losses = ui.panel('Dropped and truncated tables').locator('tbody tr');
+  await expect(losses).toHaveText([/^old\.notes/, /^shop\.items/, /^shop\.tags/]);
+  await ui.inspect('losses');
+  await ui.click('Restore', losses.nth(1));
+  await expect(ui.dialog).toContainText('every commit before the loss');
+  await ui.inspect('restore-loss');
+  await ui.confirm('before_commit');
+  await ui.click('Dismiss');
+  await ui.submit('Restore', {}, 'CREATE SCHEMA "old"', losses.first());
+  expect(await db.sql('DROP BACKUP SCHEDULE archived; TABLE shop.items; TABLE old.notes')).toBe('last\nold');
+});
 
 test('the timeline shows a new backup at once, and a restore says what the backups lack', async ({ ui, db }, info) => {
   const location = info.outputPath('backups');

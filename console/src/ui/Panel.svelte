@@ -22,8 +22,9 @@
     min-height: 45px;
   }
   @media (width < 640px) {
+    /* A description that does not fit beside the title gets a line of its own. */
     span {
-      flex-basis: 50%;
+      flex-basis: auto;
       white-space: normal;
     }
   }

@@ -36,7 +36,7 @@
     {name}
   </button>{/snippet}
 {#snippet attributes(entry: Entry)}
-  <span class="row">
+  <span class="row attributes">
     {#each ATTRIBUTES.filter(([key]) => entry[key] === 't') as [key, , text] (key)}<Badge
         text={text.toLowerCase()}
         tone={key === 'rolsuper' ? 'warning' : 'muted'}
@@ -76,5 +76,11 @@
 <style>
   [aria-pressed='true'] {
     font-weight: 600;
+  }
+  .attributes {
+    flex-wrap: wrap;
+    gap: 4px 8px;
+    padding: 4px 0;
+    white-space: normal;
   }
 </style>

@@ -57,7 +57,7 @@
       </button>
       <button title="Ctrl-Shift-Enter" disabled={!statement || !!running} onclick={() => run(true)}>Analyze</button>
       {#if running}<button class="bad" onclick={() => running?.abort()}>Cancel</button>{/if}
-      <span class="muted grow clip">Analyze runs the first statement in a transaction, and rolls it back.</span>
+      <span class="muted grow clip about">Analyze runs the first statement in a transaction, and rolls it back.</span>
       <select aria-label="Executor" bind:value={executor}>
         <option value="">Default executor</option>
         <option value="row">Row executor</option>
@@ -110,6 +110,11 @@
     white-space: nowrap;
   }
   @media (width < 640px) {
+    .about {
+      flex-basis: 100%;
+      order: 1;
+      white-space: normal;
+    }
     .plans {
       flex-direction: column;
       align-items: stretch;
