@@ -253,5 +253,6 @@ class Cluster(contextlib.ExitStack):
         self.admin.until("CREATE TABLE IF NOT EXISTS first_placed () WITH (replicas = all); SELECT true")
         self.admin.until(f"SELECT true {placed}")
         self.admin.until("ALTER TABLE first_placed RESET (replicas); SELECT true")
-        self.admin.until(f"SELECT bool_and(state = 'ok' AND cardinality(voters || learners) <= 3) {placed}")
+        default_voters = 5 if len(self.nodes) >= 5 else 3
+        self.admin.until(f"SELECT bool_and(state = 'ok' AND cardinality(voters || learners) <= {default_voters}) {placed}")
         self.admin.until("DROP TABLE IF EXISTS first_placed; SELECT true")

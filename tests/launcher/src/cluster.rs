@@ -191,10 +191,11 @@ impl Cluster {
         self.wait_row("SELECT 1 FROM pg_ranges WHERE placement <> 'global'")?;
         // The range of a dropped table keeps its last policy.
         self.wait_row("ALTER TABLE first_placed RESET (replicas); SELECT 1")?;
-        self.wait_row(
+        let default_voters = if self.members.len() >= 5 { 5 } else { 3 };
+        self.wait_row(&format!(
             "SELECT 1 FROM pg_ranges WHERE placement <> 'global'
-             HAVING bool_and(state = 'ok' AND cardinality(voters || learners) <= 3)",
-        )?;
+             HAVING bool_and(state = 'ok' AND cardinality(voters || learners) <= {default_voters})"
+        ))?;
         self.wait_row("DROP TABLE IF EXISTS first_placed; SELECT 1")
     }
 
