@@ -133,7 +133,7 @@ async fn the_columns_must_fit_the_response() {
     let dir = tempfile::tempdir().unwrap();
     let server = start(options(dir.path())).await;
     let client = connect(&server).await;
-    let copy = |columns| format!("copy (select {}) to stdout", vec!["1"; columns].join(","));
+    let copy = |columns| format!("copy (values ({})) to stdout", vec!["1"; columns].join(","));
     let rejected = client.batch_execute(&copy(14_997)).await.unwrap_err();
     assert_eq!(rejected.code().unwrap().code(), "54011");
     let out: Vec<_> = client.copy_out(&copy(14_996)).await.unwrap().try_collect().await.unwrap();
