@@ -74,7 +74,7 @@ impl Policy {
     }
 
     /// Whether its strict regions have nodes for this many voters, and enough live ones for their majority. A range then needs no
-    /// voter elsewhere: each of its commits has as many copies as with all voters there.
+    /// voter elsewhere, and each of its commits has at least two copies.
     pub fn has_own_majority(&self, nodes: &[NodeView], voters: usize) -> bool {
         let is_live = |node: &&NodeView| node.condition == Condition::Live && self.covers(&node.locality);
         self.has_own_nodes(nodes, voters) && nodes.iter().filter(is_live).count() > voters / 2
