@@ -11,6 +11,7 @@ mod bootstrap;
 mod collector;
 mod columnar;
 mod commit_wait;
+pub mod drop_records;
 mod followers;
 mod placement;
 mod plans;

@@ -10,6 +10,7 @@ use sql_catalog::catalog::{
 };
 use sql_catalog::privilege::member::has_privileges_of;
 use sql_runtime::access::{ExecContext, drops};
+use sql_runtime::node::drop_records::Command;
 use sql_syntax::ddl::ObjectKind;
 use sql_types::registry::RangeRow;
 use sql_types::{Oid, Result, SqlError, SqlState};
@@ -317,7 +318,7 @@ pub(super) async fn remove(all: Vec<Dependent>, cx: &mut ExecContext<'_>) -> Res
     for table in going {
         take_leave(cx, table, &tables).await?;
     }
-    drops::record(drops::Command::Drop, &tables, cx)?;
+    drops::record(Command::Drop, &tables, cx)?;
     // A partitioned table before its partitions, as their users lock them.
     let catalog = cx.txn.catalog().shared().clone();
     for dependent in all.iter().rev() {

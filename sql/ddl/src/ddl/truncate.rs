@@ -8,6 +8,7 @@ use sql_catalog::catalog::{Descriptor, SequencePosition, TableDescriptor};
 use sql_catalog::privilege::Object;
 use sql_exec::write::trigger;
 use sql_runtime::access::{ExecContext, drops};
+use sql_runtime::node::drop_records::Command;
 use sql_syntax::words::{Privileges, TriggerTiming};
 use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{CascadeOption, Truncate, TruncateIdentityOption};
@@ -66,7 +67,7 @@ async fn empty_all(
     }
     let restart_identity = matches!(identity, Some(TruncateIdentityOption::Restart));
     sql_runtime::capture::log_truncate(cx, &all.in_order, cascade, restart_identity)?;
-    drops::record(drops::Command::Truncate, &all.known, cx)?;
+    drops::record(Command::Truncate, &all.known, cx)?;
     regions::defer(cx);
     let emptied = async {
         for table in &all.in_order {

@@ -1,16 +1,9 @@
-//! The tables that transactions have dropped or truncated, for `pg_drops` (`docs/operating/restore.md`).
-//!
-//! The statement writes a record in its own transaction, so the record exists exactly if the drop has committed. The commit's
-//! timestamp is that of the record's only version. The garbage collector trims the oldest records.
-//!
-//! | key | value |
-//! |---|---|
-//! | the prefix of `store::drop_records` `· the statement's clock u64 BE · a random u64` | JSON of `Record` |
+//! Writes the records of dropped and truncated tables, and lists them in `pg_drops` (`docs/operating/restore.md`).
 
 use super::{CatalogSource, ExecContext};
+use crate::node::drop_records::{BLOCK_BYTES, BLOCK_ROWS, Command, Record};
 use futures::future::try_join_all;
 use rustc_hash::FxHashSet;
-use serde::{Deserialize, Serialize};
 use sql_catalog::catalog::builtin::Row;
 use sql_catalog::catalog::builtin::value::{name, named, optional};
 use sql_catalog::catalog::store::drop_records;
@@ -19,45 +12,12 @@ use sql_catalog::privilege::disclosure::Source;
 use sql_catalog::txn_error;
 use sql_state::shared::backup_values::time_of;
 use sql_types::types::Datum;
-use sql_types::{Oid, Result, SqlError, SqlState};
-use std::sync::Arc;
+use sql_types::{Oid, Result};
 use storage::engine::Direction;
-use txn::{Key, KvBlock, LatestSource, TxnDb, TxnOptions};
+use txn::{Key, KvBlock, LatestSource, TxnOptions};
 
-/// The newest records are kept up to this number and this size.
-const MAX_RECORDS: usize = 10_000;
-const MAX_BYTES: usize = 4 << 20;
 /// A statement with more tables writes several records.
 const TABLES_PER_RECORD: usize = 256;
-const BLOCK_ROWS: usize = 256;
-const BLOCK_BYTES: usize = 1 << 20;
-
-/// How a table loses its rows.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub enum Command {
-    Drop,
-    Truncate,
-}
-
-impl Command {
-    fn keyword(self) -> &'static str {
-        match self {
-            Command::Drop => "DROP",
-            Command::Truncate => "TRUNCATE",
-        }
-    }
-}
-
-#[derive(Serialize, Deserialize)]
-struct Record {
-    /// A restored cluster has the records of its source, but not their timestamps, so it ignores them.
-    restore_id: i64,
-    database: Oid,
-    role: Oid,
-    command: Command,
-    /// The schema and the name of each table.
-    tables: Vec<(String, String)>,
-}
 
 /// Records that the statement drops or truncates some tables, which it has locked.
 pub fn record(command: Command, tables: &FxHashSet<Oid>, cx: &mut ExecContext<'_>) -> Result<()> {
@@ -107,7 +67,9 @@ pub(super) async fn rows(source: &CatalogSource<'_>, view: &VirtualTable) -> Res
     while scan.next_block(BLOCK_ROWS, BLOCK_BYTES, &mut block).await.map_err(txn_error)? {
         let mut shown = Vec::with_capacity(block.len());
         for (key, row) in block.iter() {
-            shown.extend(Some(decode(row)?).filter(is_shown).map(|it| (Key::copy_from_slice(key), it)));
+            shown.extend(
+                Some(Record::decode(row)?).filter(is_shown).map(|it| (Key::copy_from_slice(key), it)),
+            );
         }
         let mut reads = Vec::with_capacity(shown.len());
         for (key, _) in &shown {
@@ -135,28 +97,4 @@ pub(super) async fn rows(source: &CatalogSource<'_>, view: &VirtualTable) -> Res
         }
     }
     Ok(rows)
-}
-
-fn decode(row: &[u8]) -> Result<Record> {
-    serde_json::from_slice(row)
-        .map_err(|error| SqlError::new(SqlState::DATA_CORRUPTED, format!("the record of a drop: {error}")))
-}
-
-/// Deletes the oldest records beyond the limits.
-pub(crate) async fn trim(db: &Arc<TxnDb>) -> Result<()> {
-    let mut scan = db.view(db.snapshot_ts()).scan(drop_records(), Direction::Reverse);
-    let (mut block, mut records, mut bytes) = (KvBlock::default(), 0, 0);
-    while scan.next_block(BLOCK_ROWS, BLOCK_BYTES, &mut block).await.map_err(txn_error)? {
-        let mut txn = db.begin(TxnOptions::default());
-        for (key, row) in block.iter() {
-            (records, bytes) = (records + 1, bytes + row.len());
-            if records > MAX_RECORDS || bytes > MAX_BYTES {
-                txn.delete(Key::copy_from_slice(key));
-            }
-        }
-        if txn.has_writes() {
-            txn.commit().await.map_err(txn_error)?;
-        }
-    }
-    Ok(())
 }

@@ -6,8 +6,7 @@
 //! record goes. A crash in between finds the record again, and erasing twice changes nothing. The record of a span
 //! that reaches into an unavailable range stays until that returns, and the rest of the span is erased meanwhile.
 
-use super::SqlNode;
-use crate::access::drops;
+use super::{SqlNode, drop_records};
 use parking_lot::Mutex;
 use sql_catalog::catalog::store;
 use sql_catalog::txn_error;
@@ -131,5 +130,5 @@ async fn erase_abandoned(node: &SqlNode, erased: &Mutex<SpanSet>) -> Result<()> 
     keys.into_iter().for_each(|key| txn.delete(key));
     txn.commit().await.map_err(txn_error)?;
     // Each recorded drop abandons storage, so no other round has anything to trim.
-    drops::trim(db).await
+    drop_records::trim(db).await
 }
