@@ -31,17 +31,22 @@ pub fn end_of(span: Span) -> Option<usize> {
 
 /// All tokens of a query string, without an end marker.
 pub fn tokens(text: &str) -> Result<Vec<TokenWithSpan>> {
-    read(text, false, false)
+    read(text, false, false, 0)
+}
+
+/// As `tokens`, but fails with 53200 as soon as a statement is too long to get `token_bytes` more for each of its tokens.
+pub(super) fn tokens_to_parse(text: &str, token_bytes: usize) -> Result<Vec<TokenWithSpan>> {
+    read(text, false, false, token_bytes)
 }
 
 /// As `tokens`, of a step of a saga: `$name` is a parameter in it.
 pub fn tokens_with_names(text: &str) -> Result<Vec<TokenWithSpan>> {
-    read(text, true, false)
+    read(text, true, false, 0)
 }
 
 /// As `tokens`, where a backslash escapes in every string.
 pub(super) fn tokens_with_escapes(text: &str) -> Result<Vec<TokenWithSpan>> {
-    read(text, false, true)
+    read(text, false, true, 0)
 }
 
 /// As `tokens`, but no more than about `max`: the rest of the text is not looked at.
@@ -52,15 +57,20 @@ pub(super) fn first_tokens(text: &str, max: usize) -> Result<Vec<TokenWithSpan>>
     Ok(lexer.out)
 }
 
-fn read(text: &str, takes_names: bool, escapes: bool) -> Result<Vec<TokenWithSpan>> {
+fn read(text: &str, takes_names: bool, escapes: bool, token_bytes: usize) -> Result<Vec<TokenWithSpan>> {
     let out = Vec::with_capacity(text.len().min(u16::MAX.into()) / 4 + 4);
     let mut lexer = Lexer { text, bytes: text.as_bytes(), at: 0, out, takes_names, escapes };
+    let mut statement_start = 0;
     while lexer.step()? {
         sql_types::memory::check()?;
         super::cancel::steps(1);
+        if lexer.out.last().is_some_and(|last| last.token == Token::SemiColon) {
+            statement_start = lexer.out.len();
+        }
         if lexer.out.len() == lexer.out.capacity() {
+            let to_parse = (lexer.out.len() - statement_start) * token_bytes;
             // While the vector moves, it is in memory twice.
-            let _memory = sql_types::memory::reserve(size_of_val(lexer.out.as_slice()))?;
+            let _memory = sql_types::memory::reserve(size_of_val(lexer.out.as_slice()).max(to_parse))?;
             lexer.out.reserve(1);
         }
     }

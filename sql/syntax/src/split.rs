@@ -3,7 +3,7 @@
 use super::cursor::Cursor;
 use super::dialect::PhantomDialect;
 use super::errors::{from_parser, syntax};
-use super::lexer::{end_of, offset_of, tokens};
+use super::lexer::{end_of, offset_of, tokens, tokens_to_parse};
 use super::rewrite::{rewritten, word_at};
 use super::shape::check_shape;
 use super::{
@@ -34,7 +34,7 @@ pub fn parse(text: &str) -> Result<Vec<Statement>> {
     }
     let text: Arc<str> = text.into();
     let mut statements = Vec::new();
-    let mut rest = tokens(&text)?.into_iter();
+    let mut rest = tokens_to_parse(&text, TOKEN_BYTES)?.into_iter();
     while !rest.as_slice().is_empty() {
         let length = first_length(rest.as_slice());
         // A statement that cannot be parsed for lack of memory is refused before the passes that copy its tokens.
