@@ -11,7 +11,7 @@ use super::family::TypeFamily;
 use super::io::{Io, is_space};
 use super::{ArrayValue, Bound, Datum, RangeValue, TypeRef, compare};
 use crate::registry::{RangeRow, Registry};
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::{Oid, Result, SqlError, SqlState, interrupt};
 use std::cmp::Ordering;
 use std::sync::Arc;
 
@@ -348,6 +348,7 @@ fn multirange_in(io: &Io<'_>, ty: Oid, text: &str) -> Result<Datum> {
                 None => return Err(wrong("Unexpected end of input.")),
                 Some(_) => return Err(wrong("Expected range start.")),
             };
+            interrupt::check(length)?;
             if let Datum::Range(value) = range_in(io, range, &rest[..length])? {
                 ranges.push((*value).clone());
             }
