@@ -57,6 +57,7 @@ use crate::command::{Command, Split};
 use crate::descriptor::Role;
 use crate::group::{Group, Leadership, Origin, SharedLog};
 use crate::keys::META;
+use crate::limits::SILENCE;
 use crate::liveness::Timeouts;
 use crate::members::MemberState;
 use crate::metrics::Counters;
@@ -311,6 +312,11 @@ impl Shared {
     /// See [`Timeouts::scale`].
     pub(crate) fn scale(&self, time: Duration) -> Duration {
         self.liveness.timeouts().scale(time)
+    }
+
+    /// Whether a heartbeat of another node has come lately. Only the meta leader hears from all nodes.
+    pub(crate) fn has_heard(&self, node: NodeId, now: Duration) -> bool {
+        self.liveness.heard(node).is_some_and(|heard| now < heard.at + self.scale(SILENCE))
     }
 
     /// How far a range is applied. Includes an entry before the handler is notified of it.

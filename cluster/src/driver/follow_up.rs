@@ -9,7 +9,7 @@ use storage::engine::{ApplyState, RangeId};
 use super::{Driver, LeaseState};
 use crate::group::Group;
 use crate::keys::META;
-use crate::limits::{REACH_TIMEOUT, REPLICA_WAIT, SILENCE, SNAPSHOT_PAUSE};
+use crate::limits::{REACH_TIMEOUT, REPLICA_WAIT, SNAPSHOT_PAUSE};
 use crate::metrics::Counters;
 use crate::snapshot::{AppliedIndexes, Export};
 use crate::transport::Trouble;
@@ -70,10 +70,7 @@ pub(super) struct Reach<W> {
 
 impl<W> Driver<W> {
     pub(super) fn is_live(&self, node: NodeId) -> bool {
-        self.shared
-            .liveness
-            .heard(node)
-            .is_some_and(|heard| self.env.mono() < heard.at + self.shared.scale(SILENCE))
+        self.shared.has_heard(node, self.env.mono())
     }
 
     pub(super) fn has_full_disk(&self, node: NodeId) -> bool {

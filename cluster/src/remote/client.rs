@@ -138,10 +138,13 @@ impl Reads {
         let (members, now) = (self.shared.members.all(), self.env.mono());
         let locality = |node| members.get(&node).map(|member| &member.profile.locality);
         let (own, preferred) = (locality(self.node), self.preferred.lock().get(&range.range).copied());
-        let suspected_until = self.suspected_until.lock();
+        // The meta leader reads a paused gateway's ranges just when it has taken them back, and all commits there wait for that.
+        let hears_all = self.shared.liveness.leads();
         let mut nodes = Vec::from_iter(range.replicas.iter().map(|replica| replica.node));
-        nodes.sort_by_key(|node| {
-            let is_suspected = suspected_until.get(node).is_some_and(|until| now < *until);
+        nodes.sort_by_cached_key(|node| {
+            let is_silent = hears_all && *node != self.node && !self.shared.has_heard(*node, now);
+            let is_suspected =
+                is_silent || self.suspected_until.lock().get(node).is_some_and(|until| now < *until);
             let is_far = locality(*node).map(|it| &it.region) != own.map(|it| &it.region);
             (is_suspected, is_far, Some(*node) != preferred, locality(*node) != own)
         });
