@@ -300,3 +300,10 @@ async fn the_deadline_of_a_failed_statement_ends_with_it() {
     assert_eq!(error.code().unwrap().code(), "57014");
     client.batch_execute(&format!("select array[{}1]", "1, ".repeat(1000))).await.unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_repeated_into_is_a_syntax_error() {
+    let (server, _dir) = Server::insecure();
+    let error = server.client().await.batch_execute("select 1 into a into b").await.unwrap_err();
+    assert_eq!(error.code().unwrap().code(), "42601");
+}

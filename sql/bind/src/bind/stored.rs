@@ -71,7 +71,14 @@ pub(super) fn bind_noted(
     is_unread: bool,
     rule: Option<(RulePart, &Arc<Descriptor>)>,
 ) -> Result<(Definition, StoredQuery)> {
-    let Body::Bindable(tree) = &statement.body else { return Err(SqlError::internal("not a query")) };
+    let tree = match &statement.body {
+        Body::Bindable(tree) => tree,
+        // The parser makes a CREATE TABLE AS of a query with INTO.
+        Body::OwnDdl(_) => {
+            return Err(SqlError::new(SqlState::SYNTAX_ERROR, "SELECT ... INTO is not allowed here"));
+        }
+        _ => return Err(SqlError::internal("not a query")),
+    };
     let (catalog, search_path, session) = (cx.catalog, cx.search_path, cx.session);
     let params = &mut *cx.params;
     let mut binder = Binder::new(catalog, search_path, session, params, &statement.text);
