@@ -115,7 +115,7 @@ pub const MAX_MEMBERS: usize = 256;
 /// A voter that has not been heard for this long loses its vote to a spare node, unless the node is configured otherwise.
 pub const REPLACE_AFTER: Duration = Duration::from_secs(60);
 
-/// How long a node tries to win a range that is assigned to it.
+/// How long a node tries to win a range that is assigned to it, and then again to commit its fence.
 pub const ASSIGNMENT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A placed range gets a new assignment when its leader has answered no proposal for this long.
@@ -128,7 +128,7 @@ pub const UNAVAILABLE_TIMEOUT: Duration = Duration::from_secs(5);
 /// readers of their indexes in other ranges too.
 pub const LOST_MAJORITY_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// How long a reader waits for this node's replica of a placed range, before it turns to another one.
+/// How long a reader waits for one replica of a placed range, on this node or another, before it turns to the next one.
 pub const REPLICA_WAIT: Duration = Duration::from_millis(250);
 
 /// A replica that cannot apply its next entry for this long is replaced by a snapshot.

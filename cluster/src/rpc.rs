@@ -30,7 +30,7 @@ use crate::NodeId;
 use crate::proto::rpc::Kind;
 pub use crate::proto::rpc::{Envelope, Service};
 pub use blocking::{Interrupted, block_in_place, block_on, interrupt_waits_when};
-pub(crate) use blocking::{is_interrupted, wait_for_node};
+pub(crate) use blocking::{is_interrupted, wait_for_node, wait_within};
 use running::Running;
 
 /// The call number of a request that wants no response.

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use raft::eraftpb::Message;
 use storage::engine::RangeId;
 
@@ -90,7 +91,7 @@ impl Trouble {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Full;
 
-/// Only `read` and `wait` block, and the loop calls neither. Messages may be lost, duplicated or reordered.
+/// Only `wait` blocks, and the loop does not call it. Messages may be lost, duplicated or reordered.
 pub trait Transport: Send + Sync + 'static {
     fn heartbeat(&self, to: NodeId, heartbeat: HeartbeatMessage);
     /// All that one iteration has for a node.
@@ -102,7 +103,8 @@ pub trait Transport: Send + Sync + 'static {
     fn fetch(&self, fetch: Fetch);
 
     /// What [`Node::serve_read`](crate::Node::serve_read) answers on another node; `None`: it cannot be reached.
-    fn read(&self, from: NodeId, request: &Request) -> Option<Response>;
+    /// The future ends within a bounded time, and needs no runtime.
+    fn read(&self, from: NodeId, request: &Request) -> BoxFuture<'static, Option<Response>>;
 
     /// Lets time pass before a read is retried; `false`: it is not to be retried.
     fn wait(&self, time: Duration) -> bool;

@@ -12,6 +12,7 @@ use cluster::remote::Fetch;
 use cluster::snapshot::Export;
 use cluster::transport::{Frame, Full, HeartbeatMessage, Transport};
 use cluster::{NoHandler, NodeId, SystemEnv, Tso};
+use futures::future::BoxFuture;
 use sql::catalog::CatalogSnapshot;
 use sql::catalog::store::stored_catalogs;
 use sql::node::contents_of;
@@ -37,8 +38,8 @@ impl Transport for Offline {
 
     fn fetch(&self, _: Fetch) {}
 
-    fn read(&self, _: NodeId, _: &Request) -> Option<Response> {
-        None
+    fn read(&self, _: NodeId, _: &Request) -> BoxFuture<'static, Option<Response>> {
+        Box::pin(async { None })
     }
 
     fn wait(&self, _: std::time::Duration) -> bool {

@@ -12,6 +12,7 @@ use cluster::remote::Fetch;
 use cluster::snapshot::Export;
 use cluster::transport::{Frame, Full, HeartbeatMessage, Transport};
 use cluster::{Node, NodeId};
+use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use storage::engine::RangeId;
 
@@ -77,10 +78,11 @@ impl Transport for Wire {
         self.fetches.lock().push(fetch);
     }
 
-    fn read(&self, from: NodeId, request: &Request) -> Option<Response> {
+    fn read(&self, from: NodeId, request: &Request) -> BoxFuture<'static, Option<Response>> {
         let reachable = self.reachable.lock();
         let is_cut = [(self.node, from), (from, self.node)].iter().any(|link| reachable.cut.contains(link));
-        Some(reachable.nodes.get(&from).filter(|_| !is_cut)?.upgrade()?.serve_read(request))
+        let node = reachable.nodes.get(&from).filter(|_| !is_cut).and_then(Weak::upgrade);
+        Box::pin(std::future::ready(node.map(|node| node.serve_read(request))))
     }
 
     fn wait(&self, _: Duration) -> bool {

@@ -2,6 +2,8 @@
 
 use std::sync::atomic::{AtomicI64, Ordering::SeqCst};
 
+use futures::future::BoxFuture;
+
 use super::*;
 use crate::liveness::Quorum;
 use crate::proto::placement::{Request, Response};
@@ -43,8 +45,8 @@ impl Transport for Machine {
 
     fn fetch(&self, _: Fetch) {}
 
-    fn read(&self, _: NodeId, _: &Request) -> Option<Response> {
-        None
+    fn read(&self, _: NodeId, _: &Request) -> BoxFuture<'static, Option<Response>> {
+        Box::pin(async { None })
     }
 
     fn wait(&self, _: Duration) -> bool {

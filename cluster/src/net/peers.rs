@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use parking_lot::RwLock;
 use tokio::io::WriteHalf;
 use tokio::sync::mpsc;
@@ -121,7 +122,7 @@ impl Transport for Net {
         }
     }
 
-    fn read(&self, from: NodeId, request: &Request) -> Option<Response> {
+    fn read(&self, from: NodeId, request: &Request) -> BoxFuture<'static, Option<Response>> {
         self.read_from(from, request)
     }
 

@@ -8,6 +8,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use prost::Message as _;
 
@@ -20,7 +21,7 @@ use crate::remote::{Fetch, FetchStep};
 
 /// Idle connections to one node that are kept.
 const MAX_IDLE: usize = 16;
-/// A replica that takes longer counts as unreachable, and the next one is asked.
+/// A replica that takes longer counts as unreachable. Its reader has turned to the others long before.
 const READ_TIMEOUT: Duration = Duration::from_secs(3);
 /// Before a fetch asks for its chunk again.
 const RESUME_PAUSE: Duration = Duration::from_millis(500);
@@ -46,8 +47,10 @@ fn interval(step: FetchStep, work: Duration, rate: u64) -> Option<Duration> {
 pub(super) struct IdleLinks(Mutex<BTreeMap<NodeId, Vec<Link>>>);
 
 impl Net {
-    pub(super) fn read_from(&self, node: NodeId, request: &Request) -> Option<Response> {
-        let (net, request) = (self.own.upgrade()?, request.encode_to_vec());
+    /// The exchange goes on if the future is dropped, so that its connection can serve the next one.
+    pub(super) fn read_from(&self, node: NodeId, request: &Request) -> BoxFuture<'static, Option<Response>> {
+        let Some(net) = self.own.upgrade() else { return Box::pin(async { None }) };
+        let request = request.encode_to_vec();
         let exchange = self.reads.spawn(async move {
             let idle = net.idle_links.0.lock().get_mut(&node).and_then(Vec::pop);
             let was_idle = idle.is_some();
@@ -60,8 +63,12 @@ impl Net {
                 result => result,
             }
         });
-        let result = crate::rpc::wait_for_node(exchange).ok()?.ok()?;
-        result.inspect_err(|error| tracing::debug!(node = node.0, %error, "a remote read has failed")).ok()
+        Box::pin(async move {
+            let result = exchange.await.ok()?;
+            result
+                .inspect_err(|error| tracing::debug!(node = node.0, %error, "a remote read has failed"))
+                .ok()
+        })
     }
 
     async fn exchange(&self, node: NodeId, idle: Option<Link>, request: &[u8]) -> Result<Response, NetError> {

@@ -5,19 +5,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use storage::engine::{AnyEngine, Engine as _, RangeId, ReadMode, Span, WriteBatch};
 use storage::key::prefix_span;
 use storage::{Error, Result};
 
+use super::hedge::{Round, Waits, ask_in_turn};
 use super::read_ahead::ReadAhead;
 use super::{Access, Exports, serve};
 use crate::driver::Shared;
-use crate::limits::UNAVAILABLE_TIMEOUT;
+use crate::limits::{REPLICA_WAIT, UNAVAILABLE_TIMEOUT};
 use crate::metrics::Counters;
 use crate::proto::placement::request::{Kind, Spans};
 use crate::proto::placement::{self as proto, Request, Response};
 use crate::ranges::Table;
+use crate::rpc::wait_for_node;
 use crate::spill::{self, Count};
 use crate::transport::Transport;
 use crate::{Descriptor, Env, NodeId, SpanSet};
@@ -71,14 +74,21 @@ impl Reads {
         build: impl Fn(&Table) -> Option<(Arc<Descriptor>, Kind, T)>,
     ) -> Result<(Response, T)> {
         let (until, mut pause) = (self.env.mono() + self.shared.scale(UNAVAILABLE_TIMEOUT), FIRST_PAUSE);
+        let mut after_refusal = self.shared.scale(REPLICA_WAIT);
         loop {
             let built = build(&self.shared.ranges.table());
             let range = built.as_ref().map_or(0, |(range, ..)| range.range.0);
             if let Some((range, kind, extra)) = built
                 && self.may_read(range.range, &kind, access)
-                && let Some((_, response)) = self.ask_replicas(&range, kind)?
             {
-                return Ok((response, extra));
+                let round = self.round(&range, kind, after_refusal)?;
+                if let Some((_, response)) = round.served {
+                    return Ok((response, extra));
+                }
+                // A replica that is only slow may be the one that can serve.
+                if !round.silent.is_empty() {
+                    after_refusal = after_refusal.saturating_mul(2);
+                }
             }
             if self.shared.progress.gate(RangeId(range)).is_some() {
                 self.shared.progress.awaited.lock().insert(RangeId(range));
@@ -101,30 +111,44 @@ impl Reads {
         progress.is_open(range, access) || span().is_some_and(|span| progress.is_decided(range, &span))
     }
 
-    /// One round over the replicas.
+    /// One round over the replicas, for a caller that makes no other.
     pub(super) fn ask_replicas(&self, range: &Descriptor, kind: Kind) -> Result<Option<(NodeId, Response)>> {
+        Ok(self.round(range, kind, Duration::MAX)?.served)
+    }
+
+    fn round(&self, range: &Descriptor, kind: Kind, after_refusal: Duration) -> Result<Round> {
         let needs_entries = !matches!(kind, Kind::Size(_) | Kind::Middle(_));
         let min = needs_entries.then(|| self.shared.known_state(range.range).into());
         let request = Request { range: range.range.0, version: range.version, min, kind: Some(kind) };
-        for node in self.by_distance(range) {
-            if let Some(response) = self.ask(node, &request)?.filter(|response| response.is_served) {
-                self.preferred.lock().insert(range.range, node);
-                return Ok(Some((node, response)));
-            }
+        let waits = Waits { hedge: self.shared.scale(REPLICA_WAIT), after_refusal };
+        let round = ask_in_turn(self.by_distance(range), waits, |node| self.send(node, &request))?;
+        round.silent.iter().for_each(|node| self.suspect(*node));
+        if let Some((node, _)) = &round.served {
+            self.preferred.lock().insert(range.range, *node);
         }
-        Ok(None)
+        Ok(round)
     }
 
+    /// For a request that only one node can answer.
     pub(super) fn ask(&self, node: NodeId, request: &Request) -> Result<Option<Response>> {
-        if node == self.node {
-            return self.serve(request, ReadMode::Block).map(Some);
-        }
-        Counters::add(&self.shared.counters.remote_reads, 1);
-        let response = self.transport.as_ref().and_then(|transport| transport.read(node, request));
+        let response = wait_for_node(self.send(node, request)?).ok().flatten();
         if response.is_none() {
-            self.suspected_until.lock().insert(node, self.env.mono() + SUSPECT_FOR);
+            self.suspect(node);
         }
         Ok(response)
+    }
+
+    fn send(&self, node: NodeId, request: &Request) -> Result<BoxFuture<'static, Option<Response>>> {
+        if node == self.node {
+            return Ok(Box::pin(std::future::ready(Some(self.serve(request, ReadMode::Block)?))));
+        }
+        let Some(transport) = &self.transport else { return Ok(Box::pin(async { None })) };
+        Counters::add(&self.shared.counters.remote_reads, 1);
+        Ok(transport.read(node, request))
+    }
+
+    fn suspect(&self, node: NodeId) {
+        self.suspected_until.lock().insert(node, self.env.mono() + SUSPECT_FOR);
     }
 
     /// How far a node has applied a range, if it has all its keys. `None`: it does not respond.

@@ -50,6 +50,18 @@ pub(crate) fn wait_for_node<T>(future: impl Future<Output = T>) -> Result<T, Int
     })
 }
 
+/// As `wait_for_node`, but it returns `None` at its first look after `limit`.
+pub(crate) fn wait_within<T>(
+    limit: Duration,
+    future: impl Future<Output = T>,
+) -> Result<Option<T>, Interrupted> {
+    let (began, mut future) = (Instant::now(), pin!(future));
+    wait_for_node(std::future::poll_fn(|context| match future.as_mut().poll(context) {
+        Poll::Pending if began.elapsed() >= limit => Poll::Ready(None),
+        polled => polled.map(Some),
+    }))
+}
+
 /// Blocks on a future that waits only for calls. Unlike the executors of tokio and futures, it may run inside one of them.
 pub fn block_on<T>(future: impl Future<Output = T>) -> T {
     let Ok(output) = poll_until_ready(pin!(future), || {
