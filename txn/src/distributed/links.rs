@@ -23,10 +23,10 @@ use crate::injected::Bug;
 use crate::{Error, Result, TxnDb};
 
 /// A link to a leader is tested this often, because TCP takes much longer to notice a partition.
-const PING_INTERVAL: Duration = Duration::from_secs(1);
-/// These timeouts count renewal intervals, so that a stall of this node fails no link.
-const DIAL_INTERVALS: u32 = 15;
-const PING_INTERVALS: u32 = 20;
+const PING_INTERVAL: Duration = Duration::from_millis(500);
+/// The timeout of a dial or a ping counts renewal intervals, so that a stall of this node fails no link. A broken link is noticed no
+/// later than a silent gateway.
+const TIMEOUT_INTERVALS: u32 = 15;
 
 /// Opens a channel to another gateway of the same term.
 pub type Dial = Box<dyn Fn(NodeId) -> BoxFuture<'static, Option<Arc<Channel>>> + Send + Sync>;
@@ -103,12 +103,11 @@ pub(super) async fn connect(db: &Arc<TxnDb>, to: Address) -> Result<()> {
 
 pub(super) async fn dial(db: &Arc<TxnDb>, to: Address) -> Result<()> {
     let term = db.peers.own_epoch()?.term();
-    let channel =
-        within(db, DIAL_INTERVALS, (term.dial)(NodeId(to.node))).await?.ok_or(Error::Disconnected)?;
+    let channel = within(db, (term.dial)(NodeId(to.node))).await?.ok_or(Error::Disconnected)?;
     channel.spawn(close_with(term.meta_leader.channel.clone(), channel.clone()));
     let peer = Peer { epoch: to.epoch, channel };
     let hello = peer.call::<()>(Kind::Hello(Hello { from: db.peers.epoch(), to: to.epoch }));
-    within(db, DIAL_INTERVALS, hello).await.flatten().inspect_err(|_| peer.channel.close())?;
+    within(db, hello).await.flatten().inspect_err(|_| peer.channel.close())?;
     peer.channel.spawn(keep_alive(db.clone(), peer.clone()));
     db.peers.links.outgoing.lock().insert(to.epoch, peer);
     Ok(())
@@ -136,16 +135,16 @@ async fn keep_alive(db: Arc<TxnDb>, peer: Peer) {
 
 /// Closes a link that does not answer.
 async fn ping(db: &TxnDb, peer: &Peer) -> Result<()> {
-    let answer = within(db, PING_INTERVALS, peer.call::<()>(Kind::Ping(Ping {}))).await;
+    let answer = within(db, peer.call::<()>(Kind::Ping(Ping {}))).await;
     answer.flatten().inspect_err(|_| {
         tracing::warn!(node = peer.channel.peer().0, "another gateway does not answer");
         peer.channel.close();
     })
 }
 
-async fn within<T>(db: &TxnDb, intervals: u32, mut work: impl Future<Output = T> + Unpin) -> Result<T> {
+async fn within<T>(db: &TxnDb, mut work: impl Future<Output = T> + Unpin) -> Result<T> {
     let interval = db.peers.member()?.scale(RENEW_INTERVAL);
-    for _ in 0..intervals {
+    for _ in 0..TIMEOUT_INTERVALS {
         if let Either::Left((output, _)) = select(&mut work, db.backend.pause(interval)).await {
             return Ok(output);
         }

@@ -149,8 +149,10 @@ impl<W> GatewayRanges<W> {
             return if acceptance.until <= now { self.cancel_acceptance(range) } else { Action::Wait };
         }
         lead.stall = stuck.map(|(applied, _)| Stall::after(lead.stall.as_ref(), applied));
+        // A range is often recalled because its clients have waited for a broken link already.
+        let divisor = if matches!(lead.phase, Phase::Draining) { 2 } else { 1 };
         match lead.stall.as_ref().zip(stuck) {
-            Some((stall, (_, timeout))) if timeout <= stall.lasts => Action::EndEpoch,
+            Some((stall, (_, timeout))) if timeout / divisor <= stall.lasts => Action::EndEpoch,
             _ => Action::Wait,
         }
     }
@@ -233,5 +235,13 @@ mod tests {
         let mut tick = |applied| ranges.tick(RANGE, Duration::ZERO, Some((applied, 2 * HEARTBEAT_INTERVAL)));
         assert!([20, 20, 21, 21].map(&mut tick).iter().all(|action| *action == Action::Wait));
         assert_eq!(tick(21), Action::EndEpoch);
+    }
+
+    #[test]
+    fn a_range_that_is_being_given_back_waits_half_as_long_for_them() {
+        let mut ranges = serving();
+        assert_eq!(ranges.give_back(RANGE, "recall"), Action::Wait);
+        let tick = |()| ranges.tick(RANGE, Duration::ZERO, Some((20, 2 * HEARTBEAT_INTERVAL)));
+        assert_eq!([(); 2].map(tick), [Action::Wait, Action::EndEpoch]);
     }
 }

@@ -409,7 +409,8 @@ impl<W> Driver<W> {
             + STALLED_RELUCTANCE * u8::from(self.is_stalled(node))
     }
 
-    /// `None`: no voter is left to try, or too few are live.
+    /// After the assignee it prefers this node, which alone is known to reach the live voters. `None`: no voter is left to try, or too
+    /// few are live.
     fn choose(&self, range: RangeId) -> Option<NodeId> {
         let (it, known) = self.placed.assignments.ranges.get(&range).zip(self.shared.ranges.get(range))?;
         let is_live = |node: &NodeId| self.placed.assignments.live.contains(node);
@@ -422,7 +423,9 @@ impl<W> Driver<W> {
         let turn = range.0 as usize % voters.len().max(1);
         voters.rotate_left(turn);
         voters.retain(|node| is_live(node) && !it.refusers.contains(node));
-        voters.into_iter().min_by_key(|node| (self.reluctance(*node), *node != it.assignee.node))
+        voters
+            .into_iter()
+            .min_by_key(|node| (self.reluctance(*node), *node != it.assignee.node, *node != self.node))
     }
 
     fn offer_to_next(&mut self, range: RangeId, now: Duration) {
@@ -508,13 +511,23 @@ impl<W> Driver<W> {
         match (answer, phase) {
             (Kind::Serving(serving), Some(Phase::Offered { .. })) => self.on_serving(range, serving),
             (Kind::Refused(refused), Some(Phase::Offered { .. } | Phase::Served)) => {
-                self.vacate(range, refused.ahead.map(NodeId));
+                self.on_refused(range, refused.ahead.map(NodeId));
             }
             (Kind::Proposed(proposed), _) => self.on_proposed(range, proposed, phase == Some(Phase::Served)),
             (Kind::Report(report), _) => self.on_report(from, report),
             (Kind::Progress(progress), _) => self.on_progress(from, progress),
             _ => {}
         }
+    }
+
+    /// A gateway stops serving by itself when its epoch ends, perhaps because it cannot reach a majority. Its node then needs an election
+    /// as any other does, so the others come first.
+    fn on_refused(&mut self, range: RangeId, ahead: Option<NodeId>) {
+        let it = self.placed.assignments.ranges.get_mut(&range);
+        if let Some(it) = it.filter(|it| it.phase == Phase::Served && it.assignee.is_gateway) {
+            it.refusers.push(it.assignee.node);
+        }
+        self.vacate(range, ahead);
     }
 
     fn on_serving(&mut self, range: RangeId, serving: Serving) {

@@ -2,8 +2,8 @@
 //! acknowledges heartbeats, and so upholds the lease, but it counts for no majority here.
 //!
 //! Only the meta leader exchanges heartbeats with all nodes, so it cannot tell a dead node from a broken link. While it lacks some
-//! range's majority, its surveys therefore ask the voters of the meta group to probe all members. It hands over to one that has been
-//! connected to the majorities of more ranges for [`BETTER_CONNECTED_FOR`].
+//! range's majority, its surveys therefore ask the voters of the meta group to probe all members. It hands over to the best connected one,
+//! when that has reached the majorities of more ranges for [`BETTER_CONNECTED_FOR`].
 //!
 //! The leader probes too, and counts for itself every node that answers a probe, or a heartbeat without trouble. So a successor counts
 //! more ranges than the leader before it, and never hands the lease back while the links stay as they are.
@@ -24,8 +24,16 @@ use crate::transport::Trouble;
 pub(super) struct Connectivity {
     /// The nodes that have replied to its own last probes.
     own: BTreeSet<NodeId>,
-    /// The voters whose reports have all been better than its own since that time.
-    better_since: BTreeMap<NodeId, Duration>,
+    /// The voters whose last reports were better than its own.
+    better: BTreeMap<NodeId, Candidate>,
+}
+
+struct Candidate {
+    /// All its reports have been better since then.
+    since: Duration,
+    reported_at: Duration,
+    /// The placed ranges whose majorities it does not reach.
+    missing: usize,
 }
 
 impl<W> Driver<W> {
@@ -63,7 +71,7 @@ impl<W> Driver<W> {
         let probers = Vec::from_iter(self.successors().chain([self.node]));
         let is_first = self.placed.assignments.connectivity.is_none();
         let known = self.placed.assignments.connectivity.get_or_insert_default();
-        known.better_since.retain(|node, _| probers.contains(node));
+        known.better.retain(|node, _| probers.contains(node));
         // The replies to these probes are reported with the next survey.
         if is_first {
             self.survey_early();
@@ -98,7 +106,7 @@ impl<W> Driver<W> {
         let Some(known) = &self.placed.assignments.connectivity else { return };
         let mut own = self.working_nodes();
         own.extend(known.own.iter().chain([&from]));
-        let missing @ (lacks_quorum, _) = self.missing_majorities(connected.clone());
+        let missing @ (lacks_quorum, missing_ranges) = self.missing_majorities(connected.clone());
         let is_better = self.successors().any(|node| node == from)
             && !lacks_quorum
             && missing < self.missing_majorities(own);
@@ -108,11 +116,17 @@ impl<W> Driver<W> {
             return;
         }
         if !is_better {
-            known.better_since.remove(&from);
+            known.better.remove(&from);
             return;
         }
         let now = self.env.mono();
-        if now < *known.better_since.entry(from).or_insert(now) + self.shared.scale(BETTER_CONNECTED_FOR) {
+        let since = known.better.get(&from).map_or(now, |candidate| candidate.since);
+        known.better.insert(from, Candidate { since, reported_at: now, missing: missing_ranges });
+        // Any other successor would have to hand over again, and the ranges that it lacks would wait for that too.
+        let period = self.shared.scale(BETTER_CONNECTED_FOR);
+        let is_outdone =
+            |other: &Candidate| other.missing < missing_ranges && now < other.reported_at + period;
+        if now < since + period || known.better.values().any(is_outdone) {
             return self.survey_early();
         }
         tracing::warn!(

@@ -9,7 +9,7 @@ use storage::engine::{AnySnapshot, Engine as _, RangeId, WriteBatch};
 use crate::command::Command;
 use crate::driver::Driver;
 use crate::group::{Group, Leadership, Origin};
-use crate::limits::{ASSIGNMENT_TIMEOUT, HEARTBEAT_INTERVAL, MAX_PROMOTION_LAG};
+use crate::limits::{ASSIGNMENT_TIMEOUT, HEARTBEAT_INTERVAL, MAX_PROMOTION_LAG, SLOWEST_LINK_BYTES};
 use crate::placement::Target;
 use crate::proto::placement::envelope::Kind;
 use crate::proto::placement::propose::Action;
@@ -51,7 +51,8 @@ impl Fence {
 #[derive(Default)]
 pub(super) struct Leads {
     ranges: BTreeMap<RangeId, Lead>,
-    electing: BTreeSet<RangeId>,
+    /// Those that may not be served yet.
+    starting: BTreeSet<RangeId>,
     /// As the meta leader has said last.
     live: BTreeSet<NodeId>,
 }
@@ -66,7 +67,7 @@ struct Lead {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Phase {
     Electing { since: Duration },
-    Fencing,
+    Fencing { since: Duration },
     Serving { fenced_at: u64, last_sequence: u64 },
 }
 
@@ -89,7 +90,7 @@ impl<W> Driver<W> {
                     group.leadership = Leadership::Begun;
                 }
                 group.forget_rejections();
-                self.placed.leads.electing.insert(range);
+                self.placed.leads.starting.insert(range);
                 self.campaign_for_lead(range, now);
             }
             None => self.end_lead(range, None),
@@ -106,19 +107,28 @@ impl<W> Driver<W> {
     }
 
     pub(super) fn look_after_leads(&mut self, now: Duration) {
-        for range in Vec::from_iter(self.placed.leads.electing.iter().copied()) {
-            let lead = self.placed.leads.ranges.get(&range).zip(self.groups.get(&range));
-            let Some((Lead { phase: Phase::Electing { since }, .. }, group)) = lead else {
-                self.placed.leads.electing.remove(&range);
-                continue;
-            };
-            let ahead = group.ahead().filter(|_| *since + HEARTBEAT_INTERVAL <= now && !group.is_candidate());
-            match group.leads() {
-                true => {}
-                false if ahead.is_some() || *since + self.shared.scale(ASSIGNMENT_TIMEOUT) <= now => {
-                    self.end_lead(range, ahead)
+        let timeout = self.shared.scale(ASSIGNMENT_TIMEOUT);
+        for range in Vec::from_iter(self.placed.leads.starting.iter().copied()) {
+            let phase = self.placed.leads.ranges.get(&range).map(|lead| lead.phase);
+            match phase.zip(self.groups.get(&range)) {
+                Some((Phase::Electing { .. }, group)) if group.leads() => {}
+                Some((Phase::Electing { since }, group)) => {
+                    let ahead =
+                        group.ahead().filter(|_| since + HEARTBEAT_INTERVAL <= now && !group.is_candidate());
+                    match ahead.is_some() || since + timeout <= now {
+                        true => self.end_lead(range, ahead),
+                        false => self.campaign_for_lead(range, now),
+                    }
                 }
-                false => self.campaign_for_lead(range, now),
+                // A node that has led the range before needs no election, so only this shows that it is cut off from the majority.
+                Some((Phase::Fencing { since }, group)) => {
+                    let transfer_time =
+                        Duration::from_secs((group.uncommitted_bytes() / SLOWEST_LINK_BYTES) as u64);
+                    if since + timeout + transfer_time <= now {
+                        self.end_lead(range, None);
+                    }
+                }
+                Some((Phase::Serving { .. }, _)) | None => _ = self.placed.leads.starting.remove(&range),
             }
         }
     }
@@ -141,7 +151,9 @@ impl<W> Driver<W> {
             Some(Phase::Electing { .. }) if leads && leadership != Leadership::None => {
                 self.write_fence(range)
             }
-            Some(Phase::Fencing | Phase::Serving { .. }) if !leads || leadership == Leadership::None => {
+            Some(Phase::Fencing { .. } | Phase::Serving { .. })
+                if !leads || leadership == Leadership::None =>
+            {
                 self.end_lead(range, None);
             }
             _ => {}
@@ -161,7 +173,7 @@ impl<W> Driver<W> {
             return self.end_lead(range, None);
         }
         let (fence, mut batch) = (lead.fence, WriteBatch::new());
-        lead.phase = Phase::Fencing;
+        lead.phase = Phase::Fencing { since: self.env.mono() };
         fence.put(&mut batch, range);
         self.propose(range, Command::Write(batch), Origin::Fence { range, fence });
     }

@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use bytes::Bytes;
 use cluster::driver::InjectedBug;
+use cluster::placement::{Policy, Replicas};
 use cluster::{NodeId, Term};
 use simulator::host::Ending;
 use simulator::world::{MS, SECOND, World};
@@ -127,6 +128,29 @@ fn a_raft_leader_whose_disk_hangs_loses_all_its_ranges_at_once() {
         let deadline = cluster.world.now + PROGRESS;
         write_by(cluster, deadline, leader, &keys);
     });
+}
+
+/// A write of the meta leader waits for the gateway's entries, and one of another gateway for its link. Each wait is followed by one
+/// for the range's next leader, and the sum must leave time for a further statement.
+#[test]
+fn a_range_soon_leaves_a_gateway_that_reaches_only_the_meta_leader() {
+    for writer in [0, 2] {
+        passes_on(NODES, seeds(3), |cluster| {
+            cluster.place();
+            cluster.set_policy(Policy { replicas: Replicas::Count(5), ..Policy::default() });
+            cluster.await_replicas(5);
+            stop_placer(cluster);
+            let (leader, mut nodes, keys) = (cluster.meta_leader(), cluster.world.nodes(), [key(0, 1)]);
+            nodes.sort_by_key(|node| *node != leader);
+            let lonely = nodes[1];
+            cluster.move_leader(&keys[0], lonely);
+            cluster
+                .world
+                .cut(FAULT, |from, to| [from, to].contains(&lonely) && ![from, to].contains(&leader));
+            let deadline = cluster.world.now + 3_600 * MS;
+            write_by(cluster, deadline, nodes[writer], &keys);
+        });
+    }
 }
 
 /// Places the table, and returns two voters of its first range that are not the meta leader.
