@@ -10,8 +10,8 @@ use storage::Ts;
 
 /// Each millisecond keeps 2,048 timestamps. The longest catch-up ends 40 ms above its limit, which is less than half of `TSO_ROOM`.
 const SLOWDOWN: u64 = 128;
-/// This bounds the size of the stored timeline.
-const MAX_CATCH_UPS: usize = 128;
+/// This bounds the size of the stored timeline to about 50 kB. Each failover takes one.
+const MAX_CATCH_UPS: usize = 512;
 
 /// The oldest comes first.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -94,11 +94,11 @@ mod tests {
     #[test]
     fn a_loop_of_restarts_makes_only_its_own_times_unknown() {
         let mut catch_ups = CatchUps::default();
-        let starts = [100_000].into_iter().chain((0..500).map(|n| 900_000 + 1_000 * n));
+        let starts = [100_000].into_iter().chain((0..1000).map(|n| 900_000 + 1_000 * n));
         starts.for_each(|from| catch_ups.begin(at(from), at(from + 2_000)));
         assert_eq!(catch_ups.0.len(), MAX_CATCH_UPS);
         let known =
-            [50_000, 101_000, 800_000, 900_500, 1_399_500].map(|millis| catch_ups.is_known(at(millis)));
+            [50_000, 101_000, 800_000, 900_500, 1_899_500].map(|millis| catch_ups.is_known(at(millis)));
         assert_eq!(known, [true, true, true, false, true]);
     }
 }
