@@ -73,6 +73,7 @@ impl Rotation {
 
     /// Every member has stored the credentials of `serial`.
     pub(crate) fn begin(self, until: Option<RotationStep>) -> Rotation {
+        assert_eq!(self.progress, Progress::Idle, "members hold the credentials of one rotation at a time");
         let progress = Progress::Running { step: RotationStep::Trust, until };
         Rotation { generation: self.generation + 1, progress, ..self }
     }
@@ -95,7 +96,9 @@ impl Rotation {
                 let next = RotationStep::ALL.into_iter().find(|next| *next > step);
                 next.map_or(Progress::Idle, |step| Progress::Running { step, until })
             }
-            resting => resting,
+            Progress::Idle | Progress::Paused { .. } => {
+                unreachable!("only a step that is running is completed")
+            }
         };
         Rotation { progress, ..self }
     }

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use cluster::proto::txn::request::Kind;
-use cluster::proto::txn::{Assign, Restore};
+use cluster::proto::txn::{Assign, Hold, Restore};
 use cluster::{Descriptor, SpanSet};
 use futures::future::{BoxFuture, join_all, try_join_all};
 use futures::{FutureExt, TryFutureExt};
@@ -20,6 +20,7 @@ use super::peer::{Peer, Reply};
 use super::routing::{Lead, RoutingTable};
 use super::{links, locks, wire};
 use crate::injected::Bug;
+use crate::lock::TxnId;
 use crate::lock::object::LockObject;
 use crate::{Error, Result, TxnDb};
 
@@ -35,6 +36,7 @@ pub(super) async fn to_gateway(db: &TxnDb, range: &Descriptor, to: &Peer) -> Res
     let request = || Kind::Assign(message(range, Some(to)));
     let expected = to.call::<()>(request()).await;
     let restored = db.peers.routing.change(|table| {
+        assert!(matches!(table.of_range(range.range), Lead::Draining), "locks leave only a drained range");
         let own = leave_to(db, table, range.range, &range.spans, to).boxed();
         let others = table.epochs.values().filter(|epoch| epoch.peer.epoch != to.epoch);
         Vec::from_iter(others.map(|epoch| ask(epoch.clone(), request())).chain([own]))
@@ -45,7 +47,8 @@ pub(super) async fn to_gateway(db: &TxnDb, range: &Descriptor, to: &Peer) -> Res
 /// At the meta leader, when the range's gateway has stopped serving it. A gateway that fails to restore loses its epoch.
 pub(super) async fn to_meta_leader(db: &TxnDb, range: &Descriptor) {
     let restored = db.peers.routing.change(|table| {
-        table.leads.insert(range.range, Lead::Arriving);
+        let before = table.leads.insert(range.range, Lead::Arriving);
+        assert!(matches!(before, Some(Lead::At(_))), "locks come back only from a gateway that has had them");
         db.peers.latches.restore(db, 0, db.peers.commits.reassign(db, &range.spans));
         let restore = |epoch: &Arc<Epoch>| {
             let epoch = epoch.clone();
@@ -143,6 +146,8 @@ pub(super) fn restore(db: &TxnDb, from: u32, restore: Restore) -> Result<()> {
     if !matches!(table.of_range(RangeId(restore.range)), Lead::Arriving) {
         return Err(Error::NotLeader);
     }
+    let is_own = |hold: &Hold| TxnId(hold.owner).epoch() == from && is_row(&spans, &hold.key);
+    assert!(restore.holds.iter().all(is_own), "a node restores only its own locks of the range's rows");
     db.participant.locks.release_where(|key, owner| owner.epoch() == from && is_row(&spans, key));
     locks::install(db, restore.holds);
     bulk_locks::restore(db, restore.bulk_locks);

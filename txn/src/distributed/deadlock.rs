@@ -169,6 +169,11 @@ fn waiter(edge: &WaitEdge) -> u64 {
 
 /// A request that is waited for on its own key goes first: it starts again, which may be all that it takes (`locks::acquire`).
 fn victim(cycle: &[&WaitEdge], waiters: &[Waiter]) -> Option<BreakWait> {
+    let mut with_next = cycle.iter().zip(cycle.iter().cycle().skip(1));
+    assert!(
+        with_next.all(|(edge, next)| !edge.is_soft && edge.holder == waiter(next)),
+        "a request fails only for a closed cycle that no order of the queues can break"
+    );
     let key = |at: usize| cycle[at % cycle.len()].waiter.as_ref().map(|waiter| &waiter.key);
     let request = |at: usize| Some((at, waiters.iter().find(|of| of.owner == waiter(cycle[at]))?));
     let rank = |(at, of): &(usize, &Waiter)| (key(*at) != key(at + cycle.len() - 1), of.waited_micros);

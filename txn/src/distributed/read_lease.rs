@@ -57,6 +57,7 @@ impl ReadLeases {
 
     pub(super) fn hold(&self, prefix: &[u8], asked_at: Recalls) {
         let mut held = self.held.write();
+        assert!(asked_at.0 <= held.recalls.0, "the count of recalls only rises, so none goes unnoticed");
         if held.recalls == asked_at {
             held.indexes.insert(prefix.to_vec());
         }
@@ -116,6 +117,8 @@ pub(super) async fn recall_for_keys(db: &TxnDb, keys: &[Key]) {
 
 /// For a range that is draining.
 pub(super) async fn recall_for_range(db: &TxnDb, range: RangeId) {
+    let is_draining = matches!(db.peers.routing.of_range(range), Lead::Draining);
+    assert!(is_draining, "a range grants no lease while its leases are recalled");
     let mut indexes = db.peers.read_leases.granted.read().clone();
     indexes.retain(|prefix| {
         db.backend.ranges().overlapping(&txn_keys::span_of_prefix(prefix)).iter().any(|it| it.range == range)

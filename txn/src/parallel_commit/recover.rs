@@ -220,6 +220,8 @@ impl Found {
 
     /// The commit has happened, and all its intents are found.
     pub(super) fn resolve(self, db: &Arc<TxnDb>, (primary, ts): Name) {
+        let has_happened = self.has_happened(db, true, |_| true);
+        assert_eq!(has_happened, Some(true), "the cleanup marks only a complete commit as committed");
         db.resolver.add(
             db,
             &*db.backend,

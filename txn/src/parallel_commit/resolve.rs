@@ -90,6 +90,10 @@ impl Pipeline {
             commits.extend(self.deferred.drain(..).chain(self.commits.drain(..).map(|(_, commit)| commit)));
             self.unavailable = unavailable;
         }
+        assert!(
+            self.deferred.is_empty() || !self.unavailable.is_empty(),
+            "a cleanup waits only for an unavailable range"
+        );
         self.commits.extend(commits.into_iter().map(|commit| (Step::MarkRecord, commit)));
     }
 

@@ -41,6 +41,8 @@ impl TxnDb {
             return Ok(None);
         }
         let Some(applied_indexes) = self.backend.known_states()? else { return Ok(None) };
-        Ok(Some(ClosedTimestamp { ts, applied_indexes, horizon: self.issue_ts().await? }))
+        let horizon = self.issue_ts().await?;
+        assert!(ts <= horizon, "the oracle has passed a closed timestamp, so no later commit lies below it");
+        Ok(Some(ClosedTimestamp { ts, applied_indexes, horizon }))
     }
 }
