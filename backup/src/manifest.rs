@@ -33,6 +33,9 @@ pub struct Manifest {
     pub version: String,
     /// Rows and index entries that were read for it; older builds did not record that.
     pub entries_read: Option<u64>,
+    /// The file `OWNER` had the timeline of its cluster. The timestamps of earlier releases are times, and need none.
+    #[serde(default)]
+    pub(crate) has_timeline: bool,
     /// Keys ascending.
     pub(crate) parts: Vec<Part>,
 }
@@ -56,10 +59,6 @@ pub(crate) struct Hex(pub(crate) Vec<u8>);
 impl BackupId {
     pub(crate) fn new(time: Ts) -> BackupId {
         BackupId(format!("{}-{:08x}", second(time), rand::random::<u32>()))
-    }
-
-    pub(crate) fn has_time(&self, time: Ts) -> bool {
-        self.0.starts_with(&second(time))
     }
 
     /// Whether a name could be one that `new` has made: other files are not ours.

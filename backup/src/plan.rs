@@ -11,6 +11,7 @@ use crate::archive::read::Changes;
 use crate::contents::Written;
 use crate::error::wrong;
 use crate::{BackupId, ClusterId, Contents, Error, Manifest, Result, time};
+pub(crate) use times::LOST_TIMELINE;
 
 /// Spans of time that a message lists.
 const MAX_REPORTED: usize = 5;

@@ -52,6 +52,9 @@ pub(crate) fn prune_before(
     if contents.is_ambiguous() {
         return wrong("nothing is pruned: two clusters have written here, and the file OWNER is lost");
     }
+    if contents.lacks_timeline_at(contents.last_write()) {
+        return wrong(format!("nothing is pruned: {}", crate::plan::LOST_TIMELINE));
+    }
     let horizon = horizon(&contents);
     while let Err(error) = check_replacements(work, repository, &contents, horizon) {
         contents.mark_damaged(repository, error)?;

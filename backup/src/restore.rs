@@ -7,6 +7,7 @@ use txn::TxnDb;
 
 use crate::contents::Written;
 use crate::owner::Origin;
+use crate::plan::LOST_TIMELINE;
 use crate::{
     Contents, DroppedSpans, Error, Plan, Repository, RestoreSnapshot, RestoreTarget, Result, Work, state,
     time,
@@ -94,8 +95,11 @@ impl Restore {
     /// Warnings for the user: the backups that the plan skips, and whether that loses commits.
     pub fn warnings(&self) -> Vec<String> {
         let (Restore { contents, restore_target, plan, .. }, mut warnings) = (self, vec![]);
+        let is_undated = contents.lacks_timeline_at(plan.ts);
+        let undated =
+            is_undated.then(|| format!("{LOST_TIMELINE}, so the times that are shown may be wrong"));
         if restore_target.backup.is_some() && restore_target.at.is_none() {
-            return warnings;
+            return Vec::from_iter(undated);
         }
         let base = plan.backups.last().map_or(plan.ts, |backup| backup.ts);
         let newer = contents
@@ -130,6 +134,7 @@ impl Restore {
         if may_be_older && restore_target.at.is_none() {
             warnings.push(format!("commits after {} are not restored", time(plan.time)));
         }
+        warnings.extend(undated);
         warnings
     }
 

@@ -20,6 +20,7 @@ pub(crate) fn contents(backups: &[[u64; 3]], epochs: &[([u64; 4], &[u64])]) -> C
         epoch: given(*epoch).map(|epoch| at(epoch).0),
         version: String::new(),
         entries_read: None,
+        has_timeline: false,
         parts: vec![],
     };
     let mut archive = vec![];
@@ -93,6 +94,19 @@ fn a_timestamp_is_the_newest_backup_before_it_and_the_segments_behind_that() {
     assert_eq!(described(&all, None, Some("12")), "12");
     assert_eq!(described(&all, Some(11), None), "no backup and archive lead to 011; there is 012 to 050");
     assert_eq!(described(&all, Some(51), None), "no backup and archive lead to 051; there is 012 to 050");
+}
+
+#[test]
+fn without_an_owner_only_the_times_of_earlier_releases_are_known() {
+    let earlier = || contents(&[[12, 0, 10]], &[([10, 0, 10, 0], &[20, 30])]);
+    assert_eq!(earlier().timestamp_at(at(25), None).unwrap(), at(25));
+    let (mut backed_up, mut archived) = (earlier(), earlier());
+    backed_up.backups[0].has_timeline = true;
+    archived.bounds.ends.insert(at(10), at(30));
+    for later in [backed_up, archived] {
+        assert!(later.timestamp_at(at(25), None).unwrap_err().to_string().contains("OWNER"));
+        assert_eq!(described(&later, None, None), "12 10/20<=30 10/30<=30");
+    }
 }
 
 #[test]

@@ -227,6 +227,7 @@ impl Watched {
             epoch: epoch.map(|start| start.0),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             entries_read: None,
+            has_timeline: true,
             parts: vec![],
         };
         let find = |(parent, epoch)| unchanged::find(work, repository, parent, epoch, self.export.ts());

@@ -68,6 +68,25 @@ async fn a_restore_across_steps_of_the_clock_is_right_or_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_location_without_its_timeline_refuses_times_and_still_restores() {
+    let mut world = filled(3, 10, 10).await;
+    let (time, _) = moment(&mut world).await;
+    world.back_up(false).await;
+    fs::remove_file(world.directory().join("OWNER")).unwrap();
+    assert!(refusal(&world, time).await.contains("OWNER"));
+    let pruned = world.with(move |work, it| backup::prune(work, &it, time, Duration::ZERO)).await;
+    assert!(pruned.is_err_and(|error| error.to_string().contains("OWNER")));
+    let newest = world.plan(None).await.unwrap();
+    assert!(newest.warnings().concat().contains("may be wrong"));
+    assert!(world.rows_of(newest, txn::lasting()).await.unwrap() == world.rows);
+
+    // The owner writes the file again.
+    let backup = world.back_up(false).await;
+    let time = world.db.timeline().time_of(backup.ts);
+    assert!(world.restored(Some(time), txn::lasting()).await.unwrap() == world.rows);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_start_with_a_fast_clock_prunes_nothing() {
     let mut world = filled(2, 10, 10).await;
     world.schedule().await;
