@@ -7,7 +7,9 @@ use sql::log::{CONNECTION, LogContext, STATEMENT, bounded, bounded_name, millis}
 use sql::session::Session;
 use sql::settings::ErrorLevel;
 use sql::shared::Peer;
-use sql::syntax::secrets::{may_hold_secret, shown_text, without_quoted, without_strings};
+use sql::syntax::secrets::{
+    may_hold_secret, shown_text, without_literals, without_quoted, without_strings, without_values,
+};
 use sql::{SqlError, SqlState, session_line};
 use std::borrow::Cow;
 use std::{fmt, io};
@@ -117,6 +119,10 @@ struct RedactedError<'e> {
 
 impl<'e> RedactedError<'e> {
     fn of(session: &Session, error: &'e SqlError, text: Option<&'e str>) -> RedactedError<'e> {
+        if session.may_meet_regional_rows() {
+            let (message, statement) = (without_values(error), text.map(without_literals));
+            return RedactedError { message, detail: None, context: None, statement };
+        }
         let (fields, code) = (error.fields(), error.code());
         let (detail, context) = (fields.detail.as_deref(), fields.context.as_deref());
         let min = |statement| RedactedError {
@@ -132,16 +138,15 @@ impl<'e> RedactedError<'e> {
         }
         // The commit at Sync has no text, and may have been given any.
         let has_parameters = text.is_none_or(|text| text.contains("$1"));
-        let hides_values = has_parameters || session.may_meet_regional_rows();
         let statement = text.map(shown_text);
         if text.is_some_and(may_hold_secret)
-            || (hides_values && is_of_class(code, &[SqlState::DATA_EXCEPTION]))
+            || (has_parameters && is_of_class(code, &[SqlState::DATA_EXCEPTION]))
         {
             return min(statement);
         }
         let shows_row =
             is_of_class(code, &[SqlState::UNIQUE_VIOLATION, SqlState::WITH_CHECK_OPTION_VIOLATION]);
-        let detail = detail.filter(|_| !(hides_values && shows_row));
+        let detail = detail.filter(|_| !(has_parameters && shows_row));
         RedactedError { message: error.message().into(), detail, context, statement }
     }
 }

@@ -10,7 +10,6 @@ use super::kind;
 use sql::log::{LogContext, STATEMENT, bounded, millis};
 use sql::session_line;
 use sql::syntax::Statement;
-use sql::syntax::secrets::shown_text;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -75,7 +74,7 @@ impl Connection {
             INFO,
             &who,
             step = step(frame),
-            statement = &*bounded(&shown_text(&text)),
+            statement = &*bounded(&self.session.redaction()(&text)),
             "statement"
         );
         if let Some(timed) = &mut self.timed {
@@ -90,7 +89,8 @@ impl Connection {
         let (log, took) = (self.session.settings().live().log, began.elapsed());
         let is_slow = log.slow.is_some_and(|min| took >= min);
         if is_slow || log.durations {
-            let statement = text.filter(|_| is_slow).map(|text| bounded(&shown_text(&text)).into_owned());
+            let shown = self.session.redaction();
+            let statement = text.filter(|_| is_slow).map(|text| bounded(&shown(&text)).into_owned());
             let (who, statement) = (LogContext::of(self.session.handle()), statement.as_deref());
             session_line!(STATEMENT, INFO, &who, step, duration_ms = millis(took), statement, "duration");
         }

@@ -38,7 +38,9 @@ use sql_catalog::txn_error;
 use sql_runtime::node::SqlNode;
 use sql_state::shared::SessionHandle;
 use sql_state::shared::jobs::{Driver, Job, JobRequest};
+use sql_syntax::secrets::without_values;
 use sql_types::{Result, SqlError, SqlState};
+use std::borrow::Cow;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -111,7 +113,8 @@ async fn alone(node: Arc<SqlNode>, job: Arc<Job>) {
     let locks = LockSession::new(node.db.clone(), 0);
     if let Err(error) = run(&node, &job, &locks, None, &CancelToken::default()).await {
         let record = job.record();
-        let (error, command) = (&*sql_state::log::bounded(error.message()), &*record.command);
+        let message = stored_message(&node, &job, &error);
+        let (error, command) = (&*sql_state::log::bounded(&message), &*record.command);
         tracing::warn!(error, job = record.id.0, command, "a job has ended early");
         if job.wants_driver() {
             // Even the job's cleanup failed, perhaps for lack of disk space.
@@ -121,6 +124,17 @@ async fn alone(node: Arc<SqlNode>, job: Arc<Job>) {
             }
         }
     }
+}
+
+/// What the files of any node may hold of a job's error.
+fn stored_message<'e>(node: &SqlNode, job: &Job, error: &'e SqlError) -> Cow<'e, str> {
+    let record = job.record();
+    let is_regional = node.catalog.snapshot(record.database).is_some_and(|catalog| {
+        catalog
+            .table(record.table)
+            .map_or(catalog.has_strict_tablespace(), |table| catalog.has_regional_rows(table))
+    });
+    if is_regional { without_values(error) } else { error.message().into() }
 }
 
 /// The node stops: the job goes on when it restarts.

@@ -1,6 +1,6 @@
 //! A row of `pg_conflicts`. The table and the key are named at once, because the table may be gone when someone looks.
 
-use super::record;
+use super::{query_of, record};
 use cluster::proto::history::{self as proto, Record, record::Body};
 use sql_bind::bind::Names;
 use sql_catalog::catalog::{CatalogSnapshot, Descriptor, TableDescriptor};
@@ -9,7 +9,6 @@ use sql_runtime::node::SqlNode;
 use sql_state::info::SessionInfo;
 use sql_state::log;
 use sql_state::shared::activity::Activity;
-use sql_syntax::secrets::shown_text;
 use sql_types::Oid;
 use storage::key::split_table_prefix;
 use txn::LockObject;
@@ -25,7 +24,7 @@ pub(crate) struct Conflict<'c> {
 impl Conflict<'_> {
     pub(crate) fn record(self, node: &SqlNode) -> Record {
         let Conflict { kind, time, session: (pid, activity), key, blocker } = self;
-        let query = shown_text(&activity.query).into_owned();
+        let query = query_of(activity, node);
         let mut conflict = proto::Conflict { kind: kind.to_owned(), pid, query, ..Default::default() };
         if let Some((key, catalog)) = key.zip(node.catalog.snapshot(activity.database)) {
             let (table, key) = described(key, &catalog);
@@ -36,7 +35,7 @@ impl Conflict<'_> {
         if let Some((pid, other)) = blocker {
             conflict.blocker_pid = Some(pid);
             conflict.blocker_role = other.as_ref().map_or(0, |other| other.role.0);
-            conflict.blocker_query = other.map(|other| shown_text(&other.query).into_owned());
+            conflict.blocker_query = other.map(|other| query_of(&other, node));
         }
         record(time, activity, Body::Conflict(conflict))
     }

@@ -1,12 +1,11 @@
 //! Samples the sessions of a node for `pg_activity_history`, and finds their long waits for `pg_conflicts`.
 
 use super::conflict::Conflict;
-use super::record;
+use super::{query_of, record};
 use cluster::proto::history::{self as proto, Record, record::Body};
 use sql_runtime::node::SqlNode;
 use sql_state::shared::activity::{Activity, BackendState};
 use sql_state::shared::{SessionHandle, Sessions};
-use sql_syntax::secrets::shown_text;
 use sql_types::types::now;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -55,7 +54,7 @@ impl Sampler {
             records.push(record(
                 time,
                 &activity,
-                Body::Activity(sample(handle.pid, &activity, blocked_by, weight)),
+                Body::Activity(sample(node, handle.pid, &activity, blocked_by, weight)),
             ));
         }
         records
@@ -89,7 +88,13 @@ pub(crate) fn find(
     sessions.activity_of(pid).or_else(|| everywhere.get_or_insert_with(ask).get(&pid).cloned())
 }
 
-fn sample(pid: i32, activity: &Activity, blocked_by: Vec<i32>, weight: f32) -> proto::Activity {
+fn sample(
+    node: &SqlNode,
+    pid: i32,
+    activity: &Activity,
+    blocked_by: Vec<i32>,
+    weight: f32,
+) -> proto::Activity {
     let names =
         activity.wait.map(|wait| wait.names()).map(|(kind, event)| (kind.to_owned(), event.to_owned()));
     let (wait_event_type, wait_event) = names.unzip();
@@ -101,7 +106,7 @@ fn sample(pid: i32, activity: &Activity, blocked_by: Vec<i32>, weight: f32) -> p
         wait_event,
         transaction_start: activity.transaction_start,
         query_start: activity.query_start,
-        query: shown_text(&activity.query).into_owned(),
+        query: query_of(activity, node),
         blocked_by,
         weight,
     }

@@ -16,6 +16,7 @@ use sql_state::shared::stats::{
     DatabaseCount, DatabaseCounters, PlanCounters, StatementCounters, micros_between,
 };
 use sql_syntax::normal::{Normal, Parameters};
+use sql_syntax::secrets::without_literals;
 use sql_syntax::{Body, SessionStatement};
 use sql_types::types::{Datum, now};
 use sql_types::{Result, SqlError, SqlState};
@@ -269,10 +270,19 @@ impl Session {
         let outline = outline.as_ref().map(|planned| chosen.as_ref().unwrap_or(planned));
         if plan.as_ref().is_none_or(|plan| !plan.is_of(stats) || plan.outline.as_ref() != outline) {
             let recorder = self.node.options.cluster.recorder();
-            *plan =
-                recorder.map(|recorder| recorder.plans.of(stats, outline.cloned(), &self.info.search_path));
+            *plan = recorder.map(|recorder| {
+                recorder
+                    .plans
+                    .of(stats, outline.cloned(), &self.info.search_path, |text| self.recorded_text(text))
+            });
         }
         Some(count(stats, plan.as_ref()))
+    }
+
+    /// The text of `pg_stat_statements` as the history may store it. Only utility statements have kept their literals.
+    fn recorded_text(&self, text: &str) -> String {
+        let hides = self.may_meet_regional_rows() && Normal::of(text, Parameters::OfClient).is_utility();
+        if hides { without_literals(text).into_owned() } else { text.to_owned() }
     }
 
     #[cold]

@@ -9,7 +9,8 @@ use sql_state::log::{LogContext, STATEMENT, bounded, millis};
 use sql_state::session_line;
 use sql_state::shared::{Phase, SessionHandle};
 use sql_syntax::normal::Parameters;
-use sql_syntax::secrets::shown_text;
+use sql_syntax::secrets::{shown_text, without_literals};
+use std::borrow::Cow;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::task::AbortHandle;
@@ -19,6 +20,8 @@ use txn::{LockObject, LockedThing};
 /// How often the lock table is looked at within `deadlock_timeout`.
 const POLLS_PER_TIMEOUT: u32 = 10;
 const MIN_POLL_INTERVAL: Duration = Duration::from_millis(5);
+
+type Redaction = fn(&str) -> Cow<'_, str>;
 
 /// Ends its task when it is dropped.
 pub struct Watcher(AbortHandle);
@@ -54,6 +57,11 @@ impl Session {
         }
     }
 
+    /// The function that makes a statement's text fit for the log.
+    pub fn redaction(&self) -> Redaction {
+        if self.may_meet_regional_rows() { without_literals } else { shown_text }
+    }
+
     /// Logs the long waits for locks of a statement that is about to run, if `log_lock_waits` says so.
     pub fn watch_lock_waits(&self, prepared: &Prepared) -> Option<Watcher> {
         let log = &self.settings.live().log;
@@ -63,7 +71,7 @@ impl Session {
                 Parameters::OfClient => prepared.text(),
                 Parameters::OfLiterals => session.activity.lock().query.as_str().into(),
             };
-            Watcher::spawn(log_waits(session, locks, text, log.long_wait))
+            Watcher::spawn(log_waits(session, locks, (text, self.redaction()), log.long_wait))
         })
     }
 }
@@ -94,7 +102,12 @@ impl Drop for Wait {
     }
 }
 
-async fn log_waits(session: Arc<SessionHandle>, locks: Weak<SessionLocks>, text: Arc<str>, long: Duration) {
+async fn log_waits(
+    session: Arc<SessionHandle>,
+    locks: Weak<SessionLocks>,
+    (text, shown): (Arc<str>, Redaction),
+    long: Duration,
+) {
     let number = u64::try_from(session.pid).unwrap_or_default();
     let mut seen: Option<Wait> = None;
     loop {
@@ -117,7 +130,7 @@ async fn log_waits(session: Arc<SessionHandle>, locks: Weak<SessionLocks>, text:
                 lock = wanted(&locks, number),
                 blocked_by = ?wait.blockers,
                 waited_ms = millis(wait.since.elapsed()),
-                statement = &*bounded(&shown_text(&text)),
+                statement = &*bounded(&shown(&text)),
                 "still waiting for a lock"
             );
         }

@@ -3,9 +3,12 @@
 //! The position of a secret in a text cannot be determined: a DO block may build `ALTER ROLE … PASSWORD` from a variable, and a
 //! statement that does not parse may have it anywhere. So a text that speaks of passwords, keys, roles or sagas loses all its
 //! strings and comments, and one that also does not parse loses all but its first words.
+//!
+//! Nor can the server tell which literals are values of rows that must stay in their regions. Where there are such rows, all literals go.
 
 use crate::lexer::{end_of, offset_of, tokens_with_names};
 use crate::{Body, Statement, parse};
+use sql_types::{SqlError, SqlState};
 use std::borrow::Cow;
 
 const HIDDEN: &str = "***";
@@ -94,7 +97,15 @@ pub fn shown_text(text: &str) -> Cow<'_, str> {
 
 /// A query string that gives a secret to a function, whatever it says itself.
 pub fn without_strings(text: &str) -> String {
-    each_statement(text, |statement| rewritten(&statement.text[statement.range.clone()], Strings::Hidden))
+    each_statement(text, |statement| rewritten(&statement.text[statement.range.clone()], Hidden::Strings))
+}
+
+/// As [`shown_text`], without any string, number or comment.
+pub fn without_literals(text: &str) -> Cow<'_, str> {
+    match text.len() <= MAX_PARSED_LENGTH {
+        true => rewritten(&shown_text(text), Hidden::Literals).into(),
+        false => first_words(text).into(),
+    }
 }
 
 fn each_statement(text: &str, show: impl Fn(&Statement) -> String) -> String {
@@ -108,16 +119,22 @@ fn each_statement(text: &str, show: impl Fn(&Statement) -> String) -> String {
 pub fn shown_statement(statement: &Statement) -> String {
     let text = &statement.text[statement.range.clone()];
     let hides = names_secret(text) || (defines_role(text) && !matches!(statement.body, Body::Access(_)));
-    rewritten(text, if hides { Strings::Hidden } else { Strings::Shown })
+    rewritten(text, if hides { Hidden::Strings } else { Hidden::Comments })
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Strings {
-    Shown,
-    Hidden,
+/// Each includes those before it.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Hidden {
+    Comments,
+    Strings,
+    Literals,
 }
 
-fn rewritten(text: &str, strings: Strings) -> String {
+fn is_number(word: &str) -> bool {
+    word.trim_start_matches('.').starts_with(|c: char| c.is_ascii_digit())
+}
+
+fn rewritten(text: &str, hidden: Hidden) -> String {
     let Ok(tokens) = tokens_with_names(text) else { return first_words(text) };
     let (mut shown, mut last_end) = (String::new(), 0);
     for (start, end) in tokens.iter().filter_map(|token| offset_of(token.span).zip(end_of(token.span))) {
@@ -126,7 +143,7 @@ fn rewritten(text: &str, strings: Strings) -> String {
             shown.push(' ');
         }
         let is_string = written.ends_with('\'') || (written.starts_with('$') && written.ends_with('$'));
-        match is_string && strings == Strings::Hidden {
+        match is_string && hidden >= Hidden::Strings || is_number(written) && hidden == Hidden::Literals {
             true => shown.extend(["'", HIDDEN, "'"]),
             false => shown.push_str(written),
         }
@@ -137,7 +154,9 @@ fn rewritten(text: &str, strings: Strings) -> String {
 
 fn first_words(text: &str) -> String {
     let is_plain = |word: &&str| {
-        word.chars().all(|c| c.is_alphanumeric() || c == '_') && !word.to_lowercase().contains("passw")
+        word.chars().all(|c| c.is_alphanumeric() || c == '_')
+            && !is_number(word)
+            && !word.to_lowercase().contains("passw")
     };
     let first = text.split_whitespace().take(FIRST_WORDS).take_while(is_plain);
     first.chain([HIDDEN]).collect::<Vec<_>>().join(" ")
@@ -151,6 +170,22 @@ pub fn without_quoted(message: &str) -> Cow<'_, str> {
     let is_closed = message[before.len()..].starts_with('"');
     let after = rest.rsplit_once('"').filter(|_| is_closed).map_or("", |(_, after)| after);
     format!("{before}\"{HIDDEN}\"{after}").into()
+}
+
+/// An error's message without the values of rows. Those of data exceptions and of `RAISE` can have them anywhere.
+pub fn without_values(error: &SqlError) -> Cow<'_, str> {
+    let is_of_class = |other: SqlState| error.code().class() == other.class();
+    let is_raised = is_of_class(SqlState::RAISE_EXCEPTION)
+        || error.fields().context.as_deref().is_some_and(|context| context.contains(" at RAISE"));
+    if is_raised || is_of_class(SqlState::DATA_EXCEPTION) {
+        return format!("{HIDDEN} (SQLSTATE {})", error.code().code()).into();
+    }
+    // The message of a violated constraint quotes only names.
+    if is_of_class(SqlState::UNIQUE_VIOLATION) {
+        error.message().into()
+    } else {
+        without_quoted(error.message())
+    }
 }
 
 #[cfg(test)]
@@ -182,6 +217,17 @@ mod tests {
             ("SELECT saga_start('pay', ROW('x'))", "SELECT saga_start('***', ROW('***'))"),
         ] {
             assert_eq!(shown_text(text), shown);
+        }
+    }
+
+    #[test]
+    fn no_literal_is_left_where_rows_are_regional() {
+        for (text, shown) in [
+            ("SELECT a1, $1, 'x', 12, .5e3 /* y */ FROM t", "SELECT a1, $1, '***', '***', '***' FROM t"),
+            ("DO $$ BEGIN PERFORM 7; END $$", "DO '***'"),
+            ("SELECT 12 'x", "SELECT ***"),
+        ] {
+            assert_eq!(without_literals(text), shown);
         }
     }
 

@@ -119,6 +119,29 @@ async fn errors_and_conflicts_leave_no_value_of_a_regional_row_in_logs_or_the_hi
 }
 
 #[tokio::test]
+async fn literals_and_jobs_leave_no_value_of_a_regional_row_on_other_nodes() {
+    const STORED: &str = "Zyxwvutsrqponm";
+    let (nodes, other) = two_regions().await;
+    let client = local_client(&nodes, 1).await;
+    value(&client, "CREATE TABLE t (k text PRIMARY KEY, n int) TABLESPACE us; SET log_statement = 'all'")
+        .await;
+    value(&client, &format!("DO $$BEGIN INSERT INTO t VALUES ('{STORED}', 1); END$$")).await;
+    let raise = "DO $$BEGIN RAISE unique_violation USING MESSAGE = (SELECT k FROM t); END$$";
+    assert_eq!(error(&client, raise).await, "23505");
+    value(&client, "CREATE INDEX ON t (n)").await;
+    value(&client, &format!("BEGIN; UPDATE t SET n = 2 WHERE k = '{STORED}'")).await;
+    let sampled =
+        "SELECT count(*) > 0 FROM pg_activity_history WHERE query LIKE '%UPDATE t SET n = ''***''%'";
+    becomes(&other, sampled, "t").await;
+    let recorded = "SELECT count(*) > 0 FROM pg_plans WHERE query = 'DO ''***'''";
+    becomes(&other, recorded, "t").await;
+    assert!(nodes.running.values().all(|node| !node.log().contains(STORED)));
+    // A job's record is JSON, in which a key is a list of bytes.
+    let in_record = STORED.bytes().map(|byte| byte.to_string()).collect::<Vec<_>>().join(",");
+    assert!([STORED, &in_record].iter().all(|text| !has_text(&nodes.dir(1), text)));
+}
+
+#[tokio::test]
 async fn only_a_standalone_node_spills_plain_rows() {
     let rows = "SELECT n, repeat('spilled', 300) || n AS v FROM generate_series(1, 40000) n";
     for (options, is_plain) in [(&[][..], true), (&["--rpc-addr", "127.0.0.1:0"][..], false)] {

@@ -62,6 +62,7 @@ pub(super) async fn step(
     if catalog.get(record.id).is_none() {
         return Err(dropped(job));
     }
+    let record = JobRecord { is_regional: catalog.has_regional_rows(table), ..record };
     let codec = TableCodec::of(&catalog, record.table)?;
     let is_built = |index: &&IndexCodec| match record.kind {
         JobKind::Index => index.oid == record.id,

@@ -2,7 +2,7 @@
 
 use super::build::{dropped, table_of};
 use super::catalog_txn::CatalogTxn;
-use super::shadow_table;
+use super::{shadow_table, stored_message};
 use sql_catalog::cancel::CancelToken;
 use sql_catalog::catalog::keys::index_prefixes;
 use sql_catalog::catalog::store::job_key;
@@ -54,7 +54,8 @@ pub(super) async fn give_up(
     cancel: &CancelToken,
 ) -> Result<()> {
     let is_heard = job.progress().session.is_some() || error.code() == SqlState::QUERY_CANCELED;
-    let report = JobRecord { state: JobState::Failed(error.message().to_owned()), ..job.record() };
+    let report =
+        JobRecord { state: JobState::Failed(stored_message(node, job, error).into_owned()), ..job.record() };
     loop {
         let mut end = End::new(node, &report, locks);
         if let Some(built) = end.latest(report.id).await? {

@@ -36,6 +36,9 @@ pub struct JobRecord {
     pub rows: u64,
     /// The columns' part of the last row key that is done; empty: none is.
     pub done: Vec<u8>,
+    /// Its table's rows must stay in their regions. Every node stores the record, so it is stored without its progress, which is a key.
+    #[serde(skip)]
+    pub is_regional: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -59,7 +62,11 @@ pub enum JobState {
 impl JobRecord {
     /// Buffers the row.
     pub fn put(&self, txn: &mut Transaction) -> Result<()> {
-        txn.put(job_key(self.id), self.encode()?.into());
+        let value = match self.is_regional {
+            true => JobRecord { rows: 0, done: vec![], ..self.clone() }.encode()?,
+            false => self.encode()?,
+        };
+        txn.put(job_key(self.id), value.into());
         Ok(())
     }
 

@@ -66,11 +66,13 @@ impl PlanCounters {
 pub struct PlanIntervals(Mutex<FxHashMap<(StatementKey, i64), Arc<PlanCounters>>>);
 
 impl PlanIntervals {
+    /// `shown` gives the text to record for that of the statement.
     pub fn of(
         &self,
         statement: &StatementCounters,
         outline: Option<Arc<str>>,
         search_path: &Arc<[Oid]>,
+        shown: impl FnOnce(&str) -> String,
     ) -> Arc<PlanCounters> {
         let (key, id) = (statement.key, outline.as_deref().map_or(0, hash));
         let mut all = self.0.lock();
@@ -79,7 +81,7 @@ impl PlanIntervals {
             return all.entry((others, 0)).or_insert_with(|| Arc::new(PlanCounters::new(others, 0))).clone();
         }
         let new = || {
-            let (text, search_path) = (statement.text.clone(), search_path.clone());
+            let (text, search_path) = (shown(&statement.text), search_path.clone());
             Arc::new(PlanCounters { text, outline, search_path, ..PlanCounters::new(key, id) })
         };
         all.entry((key, id)).or_insert_with(new).clone()
@@ -158,7 +160,9 @@ mod tests {
         let all = MAX_PLANS as i64 + 7;
         for id in 1..=all {
             let key = StatementKey { role: Oid(10), database: Oid(5), id, is_top_level: true };
-            plans.of(&statements.of(key, 10_000, String::new), None, &Arc::default()).ran(id as u64, 2);
+            plans
+                .of(&statements.of(key, 10_000, String::new), None, &Arc::default(), str::to_owned)
+                .ran(id as u64, 2);
         }
         let rows = |records: Vec<proto::Record>| -> Vec<u64> {
             let rows = |it| if let Some(Body::Statement(calls)) = it { Some(calls.rows) } else { None };
