@@ -172,12 +172,14 @@ pub fn without_quoted(message: &str) -> Cow<'_, str> {
     format!("{before}\"{HIDDEN}\"{after}").into()
 }
 
-/// An error's message without the values of rows. Those of data exceptions and of `RAISE` can have them anywhere.
+/// An error's message without the values of rows. Those of data exceptions and of `RAISE` can have them anywhere, and so can those
+/// about names, which dynamic SQL and the `reg*` types take from values.
 pub fn without_values(error: &SqlError) -> Cow<'_, str> {
     let is_of_class = |other: SqlState| error.code().class() == other.class();
     let is_raised = is_of_class(SqlState::RAISE_EXCEPTION)
         || error.fields().context.as_deref().is_some_and(|context| context.contains(" at RAISE"));
-    if is_raised || is_of_class(SqlState::DATA_EXCEPTION) {
+    let is_of_name = is_of_class(SqlState::SYNTAX_ERROR) && error.code() != SqlState::INSUFFICIENT_PRIVILEGE;
+    if is_raised || is_of_name || is_of_class(SqlState::DATA_EXCEPTION) {
         return format!("{HIDDEN} (SQLSTATE {})", error.code().code()).into();
     }
     // The message of a violated constraint quotes only names.
