@@ -16,12 +16,15 @@ use std::time::{Duration, Instant};
 use txn::TxnOptions;
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
-/// The pause after a step has met a full disk, in multiples of its duration: each attempt may block its table and fill the disk again.
-const FULL_DISK_PAUSE_FACTOR: u32 = 10;
+/// The pause after a step has met a full disk or an unavailable range, in multiples of its duration: each attempt may block its table
+/// and fill the disk again.
+const PAUSE_FACTOR: u32 = 10;
 /// This is short, because sessions queue behind a step while it waits for a lock.
 const LOCK_TIMEOUT: &str = "200ms";
-const TRANSIENT_ERRORS: [SqlState; 5] = [
+const TRANSIENT_ERRORS: [SqlState; 6] = [
     SqlState::DISK_FULL,
+    // An unavailable range has this code.
+    SqlState::SYSTEM_ERROR,
     SqlState::LOCK_NOT_AVAILABLE,
     SqlState::OBJECT_IN_USE,
     SqlState::SERIALIZATION_FAILURE,
@@ -168,8 +171,8 @@ impl Migration {
         match self.commit(node, key).await {
             Ok(()) => tracing::info!(database, step, "a step of the migration is done"),
             Err(error) if TRANSIENT_ERRORS.contains(&error.code()) => {
-                if error.code() == SqlState::DISK_FULL {
-                    self.pause += began.elapsed() * FULL_DISK_PAUSE_FACTOR;
+                if [SqlState::DISK_FULL, SqlState::SYSTEM_ERROR].contains(&error.code()) {
+                    self.pause += began.elapsed() * PAUSE_FACTOR;
                 }
                 let reason = error.to_string();
                 if last_reason != Some(&reason) {

@@ -15,7 +15,8 @@
 //! | `indexes` | An index lacks entries, or has entries by other rules. | a1e1434e | One with wrong entries is invalid. If it is unique, it rejects new ones. |
 //!
 //! A step that needs the locks of a prepared transaction must not keep sessions out, because only a session can end that transaction.
-//! It is retried in the background, and so is a step that meets a full disk. One that fails otherwise is retried at the next start.
+//! It is retried in the background, and so is a step that meets a full disk or an unavailable range. One that fails otherwise is
+//! retried at the next start.
 //!
 //! a1e1434e can read everything that these steps write, so they need not wait for the end of a rolling upgrade. Its nodes may write old
 //! forms until then, so the migration looks once more when the cluster's format has risen.
