@@ -29,6 +29,7 @@ const (
 // If the ORM must send BEGIN and COMMIT itself, the hook runs Setup after the first and calls Prepare before the second. Nothing
 // then keeps the function from ending the transaction.
 type Attempt struct {
+	client  *Client
 	options TxOptions
 	key     string
 	conn    *pgconn.PgConn
@@ -42,13 +43,13 @@ type Attempt struct {
 	isCommitting     bool
 }
 
-func newAttempt(options TxOptions) (*Attempt, error) {
+func newAttempt(client *Client, options TxOptions) (*Attempt, error) {
 	if options.ReadOnly || options.NoResolve {
-		return &Attempt{options: options}, nil
+		return &Attempt{client: client, options: options}, nil
 	}
 	random := make([]byte, 16)
 	_, err := rand.Read(random)
-	return &Attempt{options: options, key: fmt.Sprintf("pg_local:%d.%x", time.Now().Unix(), random)}, err
+	return &Attempt{client: client, options: options, key: fmt.Sprintf("pg_local:%d.%x", time.Now().Unix(), random)}, err
 }
 
 // Use closes conn when ctx ends, which releases its locks. Call the result before conn returns to its pool.
@@ -77,6 +78,11 @@ func (a *Attempt) Begin(ctx context.Context, conn *pgx.Conn) (err error) {
 	options := pgx.TxOptions{BeginQuery: "BEGIN; " + a.Setup() + "; " + guard, CommitQuery: a.mark() + unguard + "; COMMIT"}
 	a.tx, err = conn.BeginTx(ctx, options)
 	return err
+}
+
+// Context returns a context with which collections, sagas and [Client.Transaction] join the attempt. Call it after Begin.
+func (a *Attempt) Context(ctx context.Context) context.Context {
+	return context.WithValue(ctx, txKey{a.client}, handle{a.tx, a})
 }
 
 // Commit writes the commit mark and commits, in one round trip. It leaves the connection idle or closed.

@@ -12,7 +12,7 @@ import (
 
 // Collection has documents that encoding/json converts from and to T. A number in an interface value is a [json.Number].
 //
-// A call joins the [Client.Transaction] of its context. Outside one, a write is applied exactly once.
+// A call joins the transaction of its context, also one of phantomgorm. Outside one, a write is applied exactly once.
 type Collection[T any] struct {
 	client        *Client
 	table, getSQL string

@@ -79,7 +79,7 @@ func (c *Client) RunAttempts(ctx context.Context, options TxOptions, run func(co
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(options.Timeout, defaultTimeout))
 	defer cancel()
 	for number := 1; ; number++ {
-		attempt, err := newAttempt(options)
+		attempt, err := newAttempt(c, options)
 		if err != nil {
 			return err
 		}

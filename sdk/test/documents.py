@@ -6,7 +6,7 @@ from typing import Any
 
 from agent import Response, decode
 from proxy import Cut
-from scenarios import Context, Scenario, expect, fails, succeeds
+from scenarios import Context, Scenario, expect, fails, note, sql, succeeds
 
 NAME = 'a "b".c %s $1; --'
 TABLE = '"a ""b"".c %s $1; --"'
@@ -265,6 +265,37 @@ def document_cuts(cx: Context) -> None:
             expect(counters.stored("c"), {"n": n})
         proxy.next_cut, proxy.trigger = Cut.BEFORE, re.compile(b"no such document")
         expect((counters.result("get", id="no such document"), proxy.next_cut), (None, None))
+
+
+def documents_in_orm(cx: Context) -> None:
+    """A collection's calls are part of the ORM's transaction. Together they have each type of parameter and result."""
+    cx.agent.open(cx.cluster.url())
+    cx.cluster.sql(f"DROP TABLE IF EXISTS {TABLE}")
+
+    def step(call: str, **args: object) -> dict[str, object]:
+        return {"collection": NAME, "call": call, "args": args}
+
+    def result(call: str, **args: object) -> Any:
+        return succeeds(cx.agent.transaction(step(call, **args)))
+
+    result("create", schema={"required": ["age"]})
+    result("create_index", keys=[["asc", "age"]])
+    expect(result("insert_many", documents=PEOPLE), list("abcd"))
+    expect(result("get", id="a"), {"id": "a", "version": 1, "value": PEOPLE[0]})
+    page = result("find_page", filter={"age": 30}, sort=[["asc", "age"]], limit=1)
+    expect([page["documents"][0]["id"], page["next"] is None], ["a", False])
+    expect(result("replace", id="d", document={"age": 8}), 2)
+    expect(result("upsert", filter={"_id": "u"}, update=[["set", "age", 1]])["value"], {"_id": "u", "age": 1})
+    expect(result("distinct", path="age", filter=EVERYTHING), [1, 8, 30, 41])
+    expect(result("delete_many", filter=["lt", "age", 30]), 2)
+
+    cx.cluster.sql("SELECT setval('runs', 1, false)")
+    writes = [note(1), step("insert_one", document={"age": 99})]
+    conflict = sql("SELECT CASE nextval('runs') WHEN 1 THEN fail('40001') ELSE '' END")
+    fails(cx.agent.transaction(*writes, {"fail": True}), "application")
+    undone = {"nested": [*writes, {"fail": True}]}
+    expect(succeeds(cx.agent.transaction(undone, *writes, conflict, step("count", filter={"age": 99}))), 1)
+    expect([cx.ledger(), result("count", filter={"age": 99})], [[1], 1])
 
 
 SCENARIOS: list[Scenario] = [

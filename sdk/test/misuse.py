@@ -69,7 +69,7 @@ CASES = [
     # A handle outlives its attempt.
     Case("late statement", [JOIN, {"late": [add(2)]}, add(1), CONFLICT], ONCE, WITH_HANDLES),
     Case("late statement after a failure", [{"late": [add(2)]}, FAIL], "application", WITH_HANDLES),
-    Case("late collection", [JOIN, {"late": [DOCUMENT]}, add(1), CONFLICT], ONCE, WITH_HANDLES - {"gorm"}),
+    Case("late collection", [JOIN, {"late": [DOCUMENT]}, add(1), CONFLICT], ONCE, WITH_HANDLES | {"django"}),
     Case("late nested call", [{"late": [{"nested": [add(2)]}]}, FAIL], "application", WITH_HANDLES | {"django"}),
     Case("late for a savepoint", [{"nested": [{"late": [add(2)]}, FAIL]}, JOIN, add(1)], ONCE, WITH_HANDLES - WITH_OBJECTS | JS),
     Case("queued", [{"branches": [CONFLICT, *[add(1)] * 5]}], [1] * 5 + BEFORE, {"python-async", "sqlalchemy-async"}),

@@ -38,7 +38,8 @@ func Open(client *phantomdb.Client, options ...gorm.Option) (*DB, error) {
 	return &DB{db, client, attempts}, nil
 }
 
-// Transaction is as [phantomdb.Client.Transaction], and takes the place of GORM's own.
+// Transaction is as [phantomdb.Client.Transaction], and takes the place of GORM's own. Collections and sagas join it through the
+// context that fn receives.
 func (db *DB) Transaction(ctx context.Context, options phantomdb.TxOptions, fn func(context.Context, *gorm.DB) error) error {
 	run := func(ctx context.Context, tx *gorm.DB) error { return fn(context.WithValue(ctx, txKey{db}, tx), tx) }
 	if enclosing, ok := ctx.Value(txKey{db}).(*gorm.DB); ok {
@@ -50,6 +51,7 @@ func (db *DB) Transaction(ctx context.Context, options phantomdb.TxOptions, fn f
 		return db.runAttempt(ctx, attempt, func(tx *sql.Tx) error {
 			journals.Store(tx, &changes)
 			defer journals.Delete(tx)
+			ctx := attempt.Context(ctx)
 			session := db.Session(&gorm.Session{NewDB: true, Context: ctx})
 			session.Statement.ConnPool = tx
 			return run(ctx, session)

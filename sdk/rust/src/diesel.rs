@@ -2,6 +2,11 @@
 //!
 //! Diesel blocks and hides its socket, so an attempt runs on a blocking thread that cannot be interrupted. At the deadline, or when
 //! its node falls silent, the attempt is given up and can no longer commit. `statement_timeout` ends its statement.
+//! [`with_collections`] runs the methods of collections in Diesel's transaction.
+
+mod documents;
+
+pub use documents::{Collections, with_collections};
 
 use crate::client::DiscardOnDrop;
 use crate::cluster::Cluster;

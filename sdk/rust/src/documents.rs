@@ -2,13 +2,14 @@
 //!
 //! A [`Collection`] writes the SQL of each method, and `statement` runs it on a client or in a transaction. [`field`] makes the
 //! filters, updates and keys of `operators`. Operators come only from there, so a user's value never becomes one.
-//! `values` has the types that JSON lacks, and `bulk` the operations of a bulk write.
+//! `values` has the types that JSON lacks, `bulk` the operations of a bulk write, and `row` the results.
 
 mod bulk;
 mod collection;
 mod field;
 mod operators;
-mod statement;
+pub(crate) mod row;
+pub(crate) mod statement;
 mod values;
 
 pub use bulk::{BulkResult, Write};

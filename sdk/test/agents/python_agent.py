@@ -430,6 +430,7 @@ def django_agent():
             connection.close()
             connection.settings_dict = connection.settings_dict | self.settings
             connection.ensure_connection()
+            super().open(request)
 
         def transaction(self, steps, **options):
             if connection.settings_dict["OPTIONS"] is not self.settings["OPTIONS"]:

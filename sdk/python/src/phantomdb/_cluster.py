@@ -46,6 +46,10 @@ class Cluster:
         self._discovers = discover
         self._lock = threading.Lock()
         self._connections: weakref.WeakKeyDictionary[AnyConnection, Address] = weakref.WeakKeyDictionary()
+        self._login: tuple[str, str] | None = None
+        """The database and the role, once a connection has shown them."""
+        self._peers: set[Address] = set()
+        """The numeric addresses of the connections, which identify a node under each of its names."""
         self._threads: dict[str, threading.Thread] = {}
         self._discovery_wanted = threading.Event()
         self._closed = threading.Event()
@@ -72,6 +76,12 @@ class Cluster:
                 errors.append(self._note_failure(node, error))
         raise psycopg.OperationalError("\n".join(errors))
 
+    def can_use(self, other: Cluster) -> bool:
+        """Whether the other's connections are to the same database as the same role, and have the startup options of this one."""
+        if self._login != other._login or self._params.get("options") not in (None, other._params.get("options")):
+            return False
+        return not {*self._peers, *self.nodes.all()}.isdisjoint({*other._peers, *other.nodes.all()})
+
     def request_discovery(self) -> None:
         self._discovery_wanted.set()
 
@@ -97,6 +107,9 @@ class Cluster:
     def _register[C: AnyConnection](self, connection: C, node: Address) -> C:
         with self._lock:
             self._connections[connection] = node
+            info = connection.info
+            self._login = info.dbname, info.user
+            self._peers = self._peers | {Address(info.hostaddr or info.host, info.port)}
         self._start_threads()
         return connection
 

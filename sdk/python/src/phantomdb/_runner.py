@@ -4,6 +4,7 @@ A read first tries without a transaction, which saves two round trips.
 """
 
 from collections.abc import Awaitable, Callable
+from contextlib import AbstractContextManager
 from typing import Any, cast
 
 import psycopg
@@ -13,6 +14,9 @@ from psycopg_pool import AsyncConnectionPool, ConnectionPool
 from ._cluster import Cluster
 from ._statements import Statement
 from ._transaction import CONFLICTS, LOSSES, enclosing_connection
+
+OPEN_TRANSACTIONS: list[Callable[[Cluster], AbstractContextManager[psycopg.Connection[Any]] | None]] = []
+"""An ORM that connects without a client adds a function that lends the caller's open transaction, if the client can use it."""
 
 
 def is_transient(error: psycopg.Error, connection: psycopg.BaseConnection[Any]) -> bool:
@@ -31,15 +35,19 @@ class Runner:
 
     def run_alone[R](self, statement: Statement[R]) -> R:
         check_outside_transaction(self._cluster)
-        return self.run(statement)
+        return self.run(statement, joins_orm=False)
 
-    def run[R](self, statement: Statement[R]) -> R:
+    def run[R](self, statement: Statement[R], *, joins_orm: bool = True) -> R:
         def execute(connection: psycopg.Connection[Any]) -> R:
             cursor = psycopg.RawCursor(connection, row_factory=tuple_row).execute(statement.text.encode(), statement.params)
             return statement.convert([] if cursor.rownumber is None else cursor.fetchall(), cursor.rowcount)
 
         if (enclosing := enclosing_connection(self._cluster)) is not None:
             return execute(cast("psycopg.Connection[Any]", enclosing))
+        for find in OPEN_TRANSACTIONS if joins_orm else ():
+            if (lent := find(self._cluster)) is not None:
+                with lent as connection:
+                    return execute(connection)
         if statement.read_only:
             connection = self._pool.getconn()
             try:

@@ -1,5 +1,6 @@
 use super::bulk::{BulkResult, Write};
 use super::operators::{Filter, Key, Stage, Update, array, check, encode, keys_syntax, projection_syntax};
+use super::row::Row;
 use super::statement::{Executor, Params, Statement, try_read};
 use super::values::id_of;
 use crate::{BoxError, Error};
@@ -7,7 +8,6 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::marker::PhantomData;
 use std::sync::Arc;
-use tokio_postgres::Row;
 use tokio_postgres::types::Type;
 
 const MATCHES: &str = "doc_match(doc, $1::jsonb)";
@@ -127,11 +127,11 @@ impl<T: Serialize + DeserializeOwned + Send + 'static> Collection<T> {
         options: IndexOptions,
     ) -> Result<(), Error> {
         let mut params = Params::default();
-        params.bind(Some(&self.table), Type::REGCLASS);
+        params.bind(Some(&self.table), Type::TEXT);
         params.bind_json(keys_syntax(keys), Type::JSON)?;
         params.bind(Some(options.unique), Type::BOOL);
         params.bind(options.name, Type::TEXT);
-        let text = "SELECT doc_create_index($1, $2, $3, $4)::text".into();
+        let text = "SELECT doc_create_index($1::text::regclass, $2, $3, $4)::text".into();
         Statement { text, params }.write(db, |_| Ok(())).await.map(drop)
     }
 
@@ -146,7 +146,7 @@ impl<T: Serialize + DeserializeOwned + Send + 'static> Collection<T> {
         let mut params = Params::default();
         params.bind_json(encode(document), Type::JSONB)?;
         let text = format!("INSERT INTO {} (doc) VALUES ($1) RETURNING _id", self.table);
-        required(Statement { text, params }.write(db, |row| Ok(row.try_get(0)?)).await?.pop())
+        required(Statement { text, params }.write(db, |row| row.get(0)).await?.pop())
     }
 
     /// Inserts all or none, and returns their IDs in order.
@@ -157,12 +157,12 @@ impl<T: Serialize + DeserializeOwned + Send + 'static> Collection<T> {
             "INSERT INTO {} (doc) SELECT value FROM jsonb_array_elements($1) RETURNING _id",
             self.table
         );
-        Statement { text, params }.write(db, |row| Ok(row.try_get(0)?)).await
+        Statement { text, params }.write(db, |row| row.get(0)).await
     }
 
     /// The document with this `_id`.
     pub async fn get(&self, db: &impl Executor, id: &str) -> Result<Option<Document<T>>, Error> {
-        let convert = |row: &Row| Ok((serde_json::from_str(row.try_get(0)?)?, row.try_get(1)?));
+        let convert = |row: &Row| Ok((serde_json::from_str(row.get(0)?)?, row.get(1)?));
         // The common case builds no statement, whose allocations are a measurable part of a point query.
         let found = if let Some(rows) = try_read(db, &self.get, &[&id]).await? {
             rows.first().map(convert).transpose().map_err(Error::Failed)?
@@ -221,7 +221,7 @@ impl<T: Serialize + DeserializeOwned + Send + 'static> Collection<T> {
             return Err(Error::Invalid("a page's limit must be positive".to_owned()));
         };
         let statement = self.select(filter, &options, Some(Paging { after }))?;
-        let mut rows = statement.read(db, |row| Ok((document(row)?, row.try_get::<_, String>(3)?))).await?;
+        let mut rows = statement.read(db, |row| Ok((document(row)?, row.get::<String>(3)?))).await?;
         let next = (rows.len() > limit).then(|| rows[limit - 1].1.clone());
         rows.truncate(limit);
         Ok(Page { documents: rows.into_iter().map(|(document, _)| document).collect(), next })
@@ -230,7 +230,7 @@ impl<T: Serialize + DeserializeOwned + Send + 'static> Collection<T> {
     /// The number of documents that match.
     pub async fn count(&self, db: &impl Executor, filter: Filter) -> Result<u64, Error> {
         let text = format!("SELECT count(*) FROM {} WHERE {MATCHES}", self.table);
-        let convert = |row: &Row| Ok(row.try_get::<_, i64>(0)?.try_into()?);
+        let convert = |row: &Row| Ok(row.get::<i64>(0)?.try_into()?);
         required(Statement { text, params: with_filter(filter)? }.read(db, convert).await?.pop())
     }
 
@@ -269,7 +269,7 @@ impl<T: Serialize + DeserializeOwned + Send + 'static> Collection<T> {
         params.bind(version, Type::INT8);
         let condition = "_id = $1 AND version = coalesce($3, version)";
         let text = format!("UPDATE {} SET doc = $2 WHERE {condition} RETURNING version", self.table);
-        let replaced = Statement { text, params }.write(db, |row| Ok(row.try_get(0)?)).await?.pop();
+        let replaced = Statement { text, params }.write(db, |row| row.get(0)).await?.pop();
         if replaced.is_none() && version.is_some() { Err(Error::VersionConflict) } else { Ok(replaced) }
     }
 
@@ -297,13 +297,13 @@ impl<T: Serialize + DeserializeOwned + Send + 'static> Collection<T> {
         params.bind_json(update.syntax(), Type::JSONB)?;
         params.bind(sort.transpose().map_err(Error::Invalid)?, Type::JSON);
         params.bind(Some(options.upsert), Type::BOOL);
-        params.bind(Some(&self.table), Type::REGCLASS);
+        params.bind(Some(&self.table), Type::TEXT);
         let text =
-            "SELECT (after -> '_id')::text, after::text, version, before::text FROM doc_modify($5, $1, $2, $3, $4)"
+            "SELECT (after -> '_id')::text, after::text, version, before::text FROM doc_modify($5::text::regclass, $1, $2, $3, $4)"
                 .into();
         let change = |row: &Row| {
-            let before = row.try_get::<_, Option<&str>>(3)?.map(serde_json::from_str).transpose()?;
-            Ok(Change { before, after: Document { id: id_of(row.try_get(0)?)?, ..document(row)? } })
+            let before = row.get::<Option<&str>>(3)?.map(serde_json::from_str).transpose()?;
+            Ok(Change { before, after: Document { id: id_of(row.get(0)?)?, ..document(row)? } })
         };
         Ok(Statement { text, params }.write(db, change).await?.pop())
     }
@@ -337,11 +337,12 @@ impl<T: Serialize + DeserializeOwned + Send + 'static> Collection<T> {
     /// Applies all in order, or none.
     pub async fn bulk_write(&self, db: &impl Executor, writes: Vec<Write<T>>) -> Result<BulkResult, Error> {
         let mut params = Params::default();
-        params.bind(Some(&self.table), Type::REGCLASS);
+        params.bind(Some(&self.table), Type::TEXT);
         params.bind_json(array(writes.into_iter().map(Write::syntax)), Type::JSONB)?;
-        let text = "SELECT inserted, matched, upserted, deleted FROM doc_bulk_write($1, $2)".into();
+        let text =
+            "SELECT inserted, matched, upserted, deleted FROM doc_bulk_write($1::text::regclass, $2)".into();
         let convert = |row: &Row| {
-            let count = |at: usize| row.try_get(at).map(i64::unsigned_abs);
+            let count = |at: usize| row.get(at).map(i64::unsigned_abs);
             Ok(BulkResult {
                 inserted: count(0)?,
                 matched: count(1)?,
@@ -361,9 +362,9 @@ impl<T: Serialize + DeserializeOwned + Send + 'static> Collection<T> {
     ) -> Result<Vec<V>, Error> {
         check(path).map_err(Error::Invalid)?;
         let mut params = with_filter(filter)?;
-        params.bind(Some(&self.table), Type::REGCLASS);
+        params.bind(Some(&self.table), Type::TEXT);
         params.bind(Some(path), Type::TEXT);
-        let text = "SELECT value::text FROM doc_distinct($2, $3, $1) AS value".into();
+        let text = "SELECT value::text FROM doc_distinct($2::text::regclass, $3, $1) AS value".into();
         Statement { text, params }.read(db, value).await
     }
 
@@ -374,9 +375,9 @@ impl<T: Serialize + DeserializeOwned + Send + 'static> Collection<T> {
         pipeline: &[Stage],
     ) -> Result<Vec<R>, Error> {
         let mut params = Params::default();
-        params.bind(Some(&self.table), Type::REGCLASS);
+        params.bind(Some(&self.table), Type::TEXT);
         params.bind_json(array(pipeline.iter().map(|stage| stage.0.clone())), Type::JSON)?;
-        let text = "SELECT value::text FROM doc_aggregate($1, $2) AS value".into();
+        let text = "SELECT value::text FROM doc_aggregate($1::text::regclass, $2) AS value".into();
         Statement { text, params }.read(db, value).await
     }
 
@@ -459,15 +460,11 @@ fn with_filter(filter: Filter) -> Result<Params, Error> {
 }
 
 fn document<T: DeserializeOwned>(row: &Row) -> Result<Document<T>, BoxError> {
-    Ok(Document {
-        id: row.try_get(0)?,
-        value: serde_json::from_str(row.try_get(1)?)?,
-        version: row.try_get(2)?,
-    })
+    Ok(Document { id: row.get(0)?, value: serde_json::from_str(row.get(1)?)?, version: row.get(2)? })
 }
 
 fn value<V: DeserializeOwned>(row: &Row) -> Result<V, BoxError> {
-    Ok(serde_json::from_str(row.try_get(0)?)?)
+    Ok(serde_json::from_str(row.get(0)?)?)
 }
 
 /// A user's trigger can suppress a row.

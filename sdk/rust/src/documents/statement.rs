@@ -1,17 +1,19 @@
 //! Runs a collection's statement in the caller's transaction, or else in one of its own.
 
 use super::operators::Json;
+use super::row::Row;
 use crate::client::{DiscardOnDrop, is_transient};
 use crate::{BoxError, Client, Error, TransactionOptions};
 use bytes::BytesMut;
 use std::sync::Arc;
+use tokio_postgres::Transaction;
 use tokio_postgres::types::{Format, IsNull, ToSql, Type, to_sql_checked};
-use tokio_postgres::{Row, Transaction};
 
 /// A connection's cache has no limit of its own, and each collection has its own statements.
 const MAX_CACHED_STATEMENTS: usize = 512;
 
 /// Where a collection's method runs: in a [`Transaction`], or on a [`Client`], which applies a write exactly once.
+/// With the feature `diesel`, `diesel::with_collections` gives one for Diesel's connection.
 pub trait Executor: Sync {
     #[doc(hidden)]
     fn target(&self) -> Target<'_>;
@@ -20,6 +22,8 @@ pub trait Executor: Sync {
 pub enum Target<'a> {
     Client(&'a Client),
     Transaction(&'a Transaction<'a>),
+    #[cfg(feature = "diesel")]
+    Diesel(&'a crate::diesel::Collections<'a>),
 }
 
 impl Executor for Client {
@@ -57,7 +61,7 @@ impl ToSql for Text {
 }
 
 #[derive(Default)]
-pub(super) struct Params(Vec<(Text, Type)>);
+pub(crate) struct Params(Vec<(Text, Type)>);
 
 impl Params {
     /// Returns the placeholder's number.
@@ -71,6 +75,11 @@ impl Params {
         Ok(self.0.len())
     }
 
+    #[cfg(feature = "diesel")]
+    pub(crate) fn into_texts(self) -> impl Iterator<Item = (Option<String>, Type)> {
+        self.0.into_iter().map(|(text, ty)| (text.0, ty))
+    }
+
     fn typed(&self) -> Vec<(&(dyn ToSql + Sync), Type)> {
         self.0.iter().map(|(value, ty)| (value as _, ty.clone())).collect()
     }
@@ -79,9 +88,9 @@ impl Params {
 /// Converts a row. For a write that is before the commit, so its error leaves nothing behind.
 type Convert<R> = fn(&Row) -> Result<R, BoxError>;
 
-pub(super) struct Statement {
-    pub(super) text: String,
-    pub(super) params: Params,
+pub(crate) struct Statement {
+    pub(crate) text: String,
+    pub(crate) params: Params,
 }
 
 impl Statement {
@@ -119,6 +128,8 @@ impl Statement {
     pub(super) async fn execute(self, db: &impl Executor) -> Result<u64, Error> {
         let client = match db.target() {
             Target::Transaction(tx) => return self.execute_in(tx).await.map_err(Error::Failed),
+            #[cfg(feature = "diesel")]
+            Target::Diesel(connection) => return connection.execute(self).map_err(Error::Failed),
             Target::Client(client) => client,
         };
         let shared = Arc::new(self);
@@ -137,6 +148,11 @@ impl Statement {
     ) -> Result<Vec<R>, Error> {
         let client = match db.target() {
             Target::Transaction(tx) => return self.query_in(tx, convert).await.map_err(Error::Failed),
+            #[cfg(feature = "diesel")]
+            Target::Diesel(connection) => {
+                let rows = connection.query(self).map_err(Error::Failed)?;
+                return rows.iter().map(convert).collect::<Result<_, _>>().map_err(Error::Failed);
+            }
             Target::Client(client) => client,
         };
         let shared = Arc::new(self);
@@ -148,7 +164,8 @@ impl Statement {
     }
 
     async fn query_in<R>(&self, tx: &Transaction<'_>, convert: Convert<R>) -> Result<Vec<R>, BoxError> {
-        tx.query_typed(&self.text, &self.params.typed()).await?.iter().map(convert).collect()
+        let rows = tx.query_typed(&self.text, &self.params.typed()).await?;
+        rows.into_iter().map(|row| convert(&Row::Driver(row))).collect()
     }
 
     async fn execute_in(&self, tx: &Transaction<'_>) -> Result<u64, BoxError> {
@@ -177,5 +194,5 @@ pub(super) async fn try_read(
         return Ok(None);
     }
     drop(borrowed.0.take());
-    rows.map(Some).map_err(|error| Error::Failed(error.into()))
+    Ok(Some(rows.map_err(|error| Error::Failed(error.into()))?.into_iter().map(Row::Driver).collect()))
 }

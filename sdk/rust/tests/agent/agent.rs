@@ -7,6 +7,7 @@ mod overhead;
 use diesel::connection::{AnsiTransactionManager, TransactionManager};
 use diesel::prelude::*;
 use diesel::result::{DatabaseErrorKind, Error as DieselError};
+use phantomdb_client::diesel::with_collections;
 use phantomdb_client::sagas::{self, Repair};
 use phantomdb_client::tokio_postgres::Transaction;
 use phantomdb_client::{BoxError, BoxFuture, Client, Error, Isolation, Options, TransactionOptions};
@@ -99,6 +100,8 @@ fn run_diesel_steps(connection: &mut PgConnection, steps: &Value) -> Result<Valu
                     .execute(connection)?;
             }
             diesel::insert_into(ledger::table).values(ledger::transfer.eq(number)).execute(connection)?;
+        } else if step["collection"].is_string() {
+            result = with_collections(connection, async |tx| documents::call(tx, step).await)?;
         } else if step["own"] == "commit" {
             AnsiTransactionManager::commit_transaction(connection)?;
         } else if step["own"] == "rollback" {

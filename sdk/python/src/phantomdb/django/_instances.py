@@ -15,16 +15,16 @@ from django.db.models import Model
 
 from .._transaction import Attempt
 
-_attempts: ContextVar[tuple[tuple[str, Attempt[Any]], ...]] = ContextVar("phantomdb_django_attempts", default=())
+attempts: ContextVar[tuple[tuple[str, Attempt[Any]], ...]] = ContextVar("phantomdb_django_attempts", default=())
 
 
 @contextlib.contextmanager
 def recording(alias: str, attempt: Attempt[Any]) -> Iterator[None]:
-    outer = _attempts.set((*_attempts.get(), (alias, attempt)))
+    outer = attempts.set((*attempts.get(), (alias, attempt)))
     try:
         yield
     finally:
-        _attempts.reset(outer)
+        attempts.reset(outer)
 
 
 def _snapshot(instance: Any, alias: str) -> Callable[[], None]:
@@ -48,7 +48,7 @@ def _record_before(name: str) -> None:
 
     @functools.wraps(method)
     def wrapper(instance: Model, *args: Any, **kwargs: Any) -> Any:
-        for alias, attempt in _attempts.get():
+        for alias, attempt in attempts.get():
             if not attempt.has_released:
                 attempt.undo.append(_snapshot(instance, alias))
         return method(instance, *args, **kwargs)
