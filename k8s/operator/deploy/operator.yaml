@@ -8,15 +8,11 @@ apiVersion: v1
 kind: ServiceAccount
 metadata: {name: phantomdb-operator, namespace: phantomdb-system}
 ---
-apiVersion: coordination.k8s.io/v1
-kind: Lease
-metadata: {name: phantomdb-operator, namespace: phantomdb-system}
----
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: phantomdb-operator, namespace: phantomdb-system}
 spec:
-  # Only the holder of the Lease acts. The other takes over if its machine fails.
+  # The replicas create a Lease, and only its holder acts. The other takes over if its machine fails.
   replicas: 2
   selector: &selector
     matchLabels: {app.kubernetes.io/name: phantomdb-operator}

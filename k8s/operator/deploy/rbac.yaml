@@ -15,11 +15,25 @@ rules:
   - {apiGroups: [""], resources: [nodes], verbs: [get]}
   # For the adoption of a Helm release.
   - {apiGroups: [apps], resources: [statefulsets], verbs: [get, delete]}
-  - {apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [phantomdb-operator], verbs: [get, update]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata: {name: phantomdb-operator}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: phantomdb-operator}
+subjects:
+  - {kind: ServiceAccount, name: phantomdb-operator, namespace: phantomdb-system}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: {name: phantomdb-operator, namespace: phantomdb-system}
+rules:
+  - {apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [phantomdb-operator], verbs: [get, update]}
+  # Kubernetes cannot restrict this verb to a name.
+  - {apiGroups: [coordination.k8s.io], resources: [leases], verbs: [create]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {name: phantomdb-operator, namespace: phantomdb-system}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: phantomdb-operator}
 subjects:
   - {kind: ServiceAccount, name: phantomdb-operator, namespace: phantomdb-system}

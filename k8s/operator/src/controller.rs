@@ -7,8 +7,8 @@ use crate::error::Result;
 use crate::kubernetes::{Client, is_terminating, path_of};
 use crate::objects::Objects;
 use crate::resource::{Resource, compact};
-use crate::status::{AVAILABLE, RECONCILED, Status, VALID};
-use crate::{log, manifests, validation};
+use crate::status::{AVAILABLE, RECONCILED, Status, VALID, VOLUMES_RESIZED};
+use crate::{log, manifests, validation, volumes};
 use decision::{Action, Confirmation, Step, next};
 use serde::Deserialize;
 use serde_json::Value;
@@ -83,6 +83,12 @@ impl Controller<'_> {
         }
         let step = next(&round.observed);
         status.set_step(&step, &round.objects.template);
+        let resize = volumes::resize_problem(round.objects.claims.values());
+        if step == Step::Done && resize.as_ref().is_some_and(|(reason, _)| *reason == volumes::RESIZE_FAILED)
+        {
+            status.set_condition(RECONCILED, resize.clone());
+        }
+        status.set_condition(VOLUMES_RESIZED, resize);
         self.failure.take_if(
             |(failed, _)| !matches!(&step, Step::Act(action) | Step::Confirm(action) if action == failed),
         );

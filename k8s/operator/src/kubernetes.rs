@@ -2,11 +2,11 @@
 
 use crate::error::{Error, Result, invalid};
 use serde_json::Value;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 use ureq::tls::{PemItem, TlsConfig, parse_pem};
 
-const URL: &str = "https://kubernetes.default.svc";
 const ACCOUNT_DIRECTORY: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// Enough for a list of 256 large pods.
@@ -15,13 +15,22 @@ const MAX_RESPONSE_BYTES: u64 = 32 << 20;
 #[derive(Clone)]
 pub(crate) struct Client {
     agent: ureq::Agent,
+    url: String,
+    /// The directory with the service account's files.
+    account: PathBuf,
     write_options: String,
 }
 
 impl Client {
+    /// The kubelet sets these variables in every container, so the operator needs no DNS.
     pub(crate) fn in_cluster() -> Result<Client> {
+        let url = server_url(&variable("KUBERNETES_SERVICE_HOST")?, &variable("KUBERNETES_SERVICE_PORT")?);
+        Client::new(url, ACCOUNT_DIRECTORY.into())
+    }
+
+    pub(crate) fn new(url: String, account: PathBuf) -> Result<Client> {
         let mut roots = vec![];
-        for item in parse_pem(account_file("ca.crt")?.as_bytes()) {
+        for item in parse_pem(account_file(&account, "ca.crt")?.as_bytes()) {
             if let PemItem::Certificate(certificate) = item? {
                 roots.push(certificate);
             }
@@ -35,7 +44,12 @@ impl Client {
             .http_status_as_error(false)
             .timeout_global(Some(REQUEST_TIMEOUT));
         let write_options = "fieldManager=phantomdb-operator&fieldValidation=Strict".to_owned();
-        Ok(Client { agent: config.build().into(), write_options })
+        Ok(Client { agent: config.build().into(), url, account, write_options })
+    }
+
+    /// The namespace in which the operator runs.
+    pub(crate) fn namespace(&self) -> Result<String> {
+        account_file(&self.account, "namespace")
     }
 
     /// A client whose writes Kubernetes only checks.
@@ -90,8 +104,8 @@ impl Client {
         // The kubelet renews the token.
         let request = ureq::http::Request::builder()
             .method(method)
-            .uri(format!("{URL}{path}"))
-            .header("Authorization", format!("Bearer {}", account_file("token")?.trim()))
+            .uri(format!("{}{path}", self.url))
+            .header("Authorization", format!("Bearer {}", account_file(&self.account, "token")?.trim()))
             .header("Content-Type", format!("application/{format}"));
         let mut response = match body {
             "" => self.agent.run(request.body(()).map_err(ureq::Error::from)?)?,
@@ -107,10 +121,18 @@ impl Client {
     }
 }
 
-pub(crate) fn account_file(name: &str) -> Result<String> {
-    let path = format!("{ACCOUNT_DIRECTORY}/{name}");
+fn server_url(host: &str, port: &str) -> String {
+    if host.contains(':') { format!("https://[{host}]:{port}") } else { format!("https://{host}:{port}") }
+}
+
+pub(crate) fn variable(name: &str) -> Result<String> {
+    std::env::var(name).or_else(|_| invalid(format!("{name} is not set; the operator has to run in a pod")))
+}
+
+fn account_file(account: &Path, name: &str) -> Result<String> {
+    let path = account.join(name);
     std::fs::read_to_string(&path)
-        .or_else(|error| invalid(format!("{path}: {error}; the operator has to run in a pod")))
+        .or_else(|error| invalid(format!("{}: {error}; the operator has to run in a pod", path.display())))
 }
 
 pub(crate) fn path_of(object: &Value) -> String {
@@ -158,7 +180,13 @@ pub(crate) fn bytes(quantity: &str) -> Result<u64> {
 
 #[cfg(test)]
 mod tests {
-    use super::bytes;
+    use super::{bytes, server_url};
+
+    #[test]
+    fn the_server_may_have_an_address_of_either_family() {
+        assert_eq!(server_url("127.0.0.1", "443"), "https://127.0.0.1:443");
+        assert_eq!(server_url("::1", "6443"), "https://[::1]:6443");
+    }
 
     #[test]
     fn a_quantity_equals_its_canonical_form() {

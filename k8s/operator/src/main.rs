@@ -2,7 +2,7 @@
 //!
 //! The process that holds the `lease` runs a `controller` thread for each `resource`. A round of it reads the `objects` through
 //! `kubernetes`, asks the `database` for its state, and runs `validation`. The crate `decision` chooses a step, `status`
-//! reports it, and `actions` carries it out. `manifests` renders the objects.
+//! reports it, and `actions` carries it out. `manifests` renders the objects, and `volumes` follows their resizing.
 
 mod actions;
 mod controller;
@@ -15,6 +15,7 @@ mod objects;
 mod resource;
 mod status;
 mod validation;
+mod volumes;
 
 use error::Result;
 use kubernetes::Client;
@@ -48,7 +49,7 @@ fn run() -> Result<()> {
         signal_hook::flag::register(signal, is_stopping.clone())?;
     }
     let client = Client::in_cluster()?;
-    let mut lease = Lease::new(&client)?;
+    let mut lease = Lease::new(&client, kubernetes::variable("POD_NAME")?)?;
     let mut controllers = HashMap::new();
     while !is_stopping.load(Ordering::Relaxed) {
         if lease.hold()?

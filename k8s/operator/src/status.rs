@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 pub(crate) const VALID: &str = "Valid";
 pub(crate) const AVAILABLE: &str = "Available";
 pub(crate) const RECONCILED: &str = "Reconciled";
+pub(crate) const VOLUMES_RESIZED: &str = "VolumesResized";
 const BACKUPS_WORKING: &str = "BackupsWorking";
 /// Kubernetes quotes whole objects in some errors.
 const MAX_MESSAGE_CHARS: usize = 2000;

@@ -37,8 +37,8 @@ class Operator(Installation):
                 self.killer.start()
 
     def holder(self) -> str:
-        lease = self.api.call("GET", f"/apis/coordination.k8s.io/v1/namespaces/{self.namespace}/leases/phantomdb-operator")
-        return str(lease["spec"].get("holderIdentity"))
+        lease = self.api.find(f"/apis/coordination.k8s.io/v1/namespaces/{self.namespace}/leases/phantomdb-operator")
+        return str(lease and lease["spec"].get("holderIdentity"))
 
     def kill_at_random(self) -> None:
         while True:

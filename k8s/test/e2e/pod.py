@@ -15,7 +15,7 @@ import chart
 from local import Failure
 
 from e2e.control_plane import ApiError, ControlPlane, Object
-from e2e.network import Sandbox
+from e2e.network import GATEWAY, Sandbox
 from e2e.runtime import Image, Mount, Process
 
 # A kubelet's backoff would grow to five minutes.
@@ -83,7 +83,7 @@ class Pod:
             return None
         fields = {"metadata.name": self.name, "spec.nodeName": self.spec["nodeName"], "status.podIP": self.sandbox.address}
         fields |= {f"metadata.labels['topology.kubernetes.io/{level}']": "" for level in ("region", "zone")}
-        env = chart.environment(container, fields, {})
+        env = {"KUBERNETES_SERVICE_HOST": GATEWAY, "KUBERNETES_SERVICE_PORT": "443"} | chart.environment(container, fields, {})
         image = self.images[container["image"]]
         words = container.get("command", image.config["Entrypoint"]) + container.get("args", [])
         command = [re.sub(r"\$\$|\$\((\w+)\)", lambda m: env.get(m[1], m[0]) if m[1] else "$", word) for word in words]
