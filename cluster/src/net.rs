@@ -62,7 +62,6 @@ pub use rotation::{CredentialStatus, RotationRequest};
 pub use sql_authority::{SqlAuthority, SqlTrust};
 pub use stream::MaybeTlsStream;
 pub use tls::{crypto_provider, new_tls_key};
-pub use verifier::ServerVerifier;
 
 /// An error of communication between nodes.
 #[derive(Debug, thiserror::Error)]

@@ -1,7 +1,10 @@
 """Runs the scenarios through each library and ORM hook, against three real nodes."""
 
 import contextlib
+import re
+import subprocess
 from collections.abc import Callable, Iterator
+from pathlib import Path
 
 import changes
 import documents
@@ -10,12 +13,13 @@ import misuse
 import pytest
 import scenarios
 import transfers
-from agent import LANGUAGES, ORMS, Agent
-from app_cluster import AppCluster
+from agent import LANGUAGES, LIBRARIES, ORMS, Agent
+from app_cluster import PASSWORD, AppCluster
 from selection import LONG, long, short
+from servers import BINARY, ENVIRONMENT, POSTGRES_15, TIMEOUT, Phantom, eventually
 
 MISUSE: list[scenarios.Scenario] = [misuse.misuse, misuse.misuse_with_faults]
-OF_ORMS = MISUSE + scenarios.OF_ORMS
+OF_ORMS = MISUSE + scenarios.OF_ORMS + [documents.documents_in_orm]
 OF_LIBRARIES = MISUSE + documents.SCENARIOS + changes.SCENARIOS + scenarios.OF_LIBRARIES + [scenarios.join_and_drain]
 MARKS: dict[scenarios.Scenario, pytest.MarkDecorator] = {
     scenarios.cuts: short,
@@ -62,6 +66,21 @@ def test_all_at_once(cluster: AppCluster, scenario: Callable[[transfers.Context]
     with contextlib.ExitStack() as cleanup:
         agents = {name: cleanup.enter_context(contextlib.closing(Agent(name))) for name in LANGUAGES}
         print(scenario(transfers.Context(cluster, agents, TRANSFERS, KILLS)))
+
+
+def test_printed_url(tmp_path: Path) -> None:
+    """The URL in a server's status block verifies its certificate, and every client takes it."""
+    with Phantom(password=PASSWORD, data=tmp_path / "a b&c+d") as server:
+        printed = eventually("the status block", lambda: re.search(r"connect +(\S+)", server.log()))[1]
+        assert "sslmode=verify-full&sslrootcert=" in printed
+        url = printed.replace("postgres@", f"postgres:{PASSWORD}@")
+        query = "SELECT ssl::text FROM pg_stat_ssl WHERE pid = pg_backend_pid()"
+        for program in ([f"{POSTGRES_15}/psql", "-X", url], [BINARY, "sql", "--url", url]):
+            assert "true" in subprocess.check_output([*program, "-c", query], env=ENVIRONMENT, text=True, timeout=TIMEOUT)
+        for name in LIBRARIES:
+            with contextlib.closing(Agent(name)) as agent:
+                agent.open(url)
+                assert agent.result("query", sql=query) == "true"
 
 
 @long

@@ -10,7 +10,7 @@ use crate::node::{Node, Ports};
 use crate::pgwire::{Cancels, Listener, NetworkThreads, Shared, SocketFile};
 use crate::proxy::multiplexer::Multiplexers;
 use crate::role::{DRAIN, Role, Serving, until};
-use crate::{demo, huge_pages, machine, password, reload, telemetry};
+use crate::{demo, huge_pages, machine, password, reload, telemetry, tls};
 use cluster::net::ConnectionLimit;
 use cluster::net::{Host, Link};
 use cluster::{NodeId, Term};
@@ -169,18 +169,13 @@ impl Server {
 
     fn status_block_with(&self, shown_password: Option<&str>) -> String {
         let config = &self.config;
-        let password = shown_password.map(|p| format!(":{p}")).unwrap_or_default();
-        let mode = match config.authentication {
-            Authentication::Trust => "sslmode=disable",
-            Authentication::Password => "sslmode=require",
-        };
         let mut text = format!(
-            "PhantomDB {}\n  SQL         {}\n  HTTP        http://{}\n  data        {}\n  connect     postgresql://postgres{password}@{}/postgres?{mode}\n",
+            "PhantomDB {}\n  SQL         {}\n  HTTP        http://{}\n  data        {}\n  connect     {}\n",
             cluster::version::full(),
             self.sql_addr,
             self.http_addr,
             config.data_dir.display(),
-            reachable(self.sql_addr),
+            tls::connect_url(config, &config.data_dir, &[self.sql_addr], shown_password),
         );
         if let Some(file) = &self.socket_file {
             text.push_str(&format!("  socket      {}\n", file.path().display()));

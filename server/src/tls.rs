@@ -1,8 +1,18 @@
 //! TLS of the SQL and HTTP ports: the user's certificate or the node's `own`, and the check of clients' certificates.
-//! `binding`: channel binding.
+//!
+//! The commands, subscriptions and LDAP check certificates in the same way. A `certificate` is parsed, its `chain` is followed to a root,
+//! and `verifier` offers that to rustls. `binding` has channel binding, and `url` the URL that a server prints.
 
 pub(crate) mod binding;
+mod certificate;
+mod chain;
 pub(crate) mod own;
+mod url;
+mod verifier;
+
+pub(crate) use chain::Roots;
+pub(crate) use url::connect_url;
+pub(crate) use verifier::{ServerCheck, identity};
 
 use crate::config::Config;
 use cluster::net::SqlTrust;
@@ -11,12 +21,12 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use storage::vfs::{RealVfs, is_encrypted, read_file};
 use tokio_rustls::TlsAcceptor;
-use tokio_rustls::rustls::crypto::CryptoProvider;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::rustls::server::danger::ClientCertVerifier;
 use tokio_rustls::rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
-use tokio_rustls::rustls::{RootCertStore, ServerConfig, version};
+use tokio_rustls::rustls::{ServerConfig, version};
+use verifier::ClientCheck;
 use x509_certificate::X509Certificate;
 
 /// An acceptor, and the certificate's hash for channel binding if it has one.
@@ -104,16 +114,15 @@ fn acceptors(
 ) -> Result<Tls, TlsError> {
     let certificate_hash = chain.first().and_then(|first| binding::certificate_hash(first));
     let provider = cluster::net::crypto_provider();
-    let clients = match client_ca {
-        Some(file) => client_verifier(file, provider.clone())?,
+    let clients: Arc<dyn ClientCertVerifier> = match client_ca {
+        Some(file) => Arc::new(ClientCheck::new(Roots::read(file)?)),
         None => WebPkiClientVerifier::no_client_auth(),
     };
     let mut config = ServerConfig::builder_with_provider(provider)
         .with_protocol_versions(&[&version::TLS13, &version::TLS12])
         .map_err(|error| fault(certificate, error))?
         .with_client_cert_verifier(clients)
-        .with_single_cert(chain, private)
-        .map_err(|error| fault(certificate, error))?;
+        .with_cert_resolver(identity(chain, private).map_err(|error| fault(certificate, error))?);
     config.alpn_protocols = vec![b"postgresql".to_vec()];
     if client_ca.is_some() {
         // A session of TLS that is resumed would outlive its certificate.
@@ -142,19 +151,6 @@ pub(crate) fn certificates(file: &Path) -> Result<Vec<CertificateDer<'static>>, 
         .and_then(Iterator::collect)
         .map_err(|error| fault(file, error))?;
     if all.is_empty() { Err(fault(file, "no certificate in it")) } else { Ok(all) }
-}
-
-/// An invalid certificate fails the handshake. The client's rule decides whether a certificate is required.
-fn client_verifier(
-    file: &Path,
-    provider: Arc<CryptoProvider>,
-) -> Result<Arc<dyn ClientCertVerifier>, TlsError> {
-    let mut roots = RootCertStore::empty();
-    for authority in certificates(file)? {
-        roots.add(authority).map_err(|error| fault(file, error))?;
-    }
-    let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider);
-    verifier.allow_unauthenticated().build().map_err(|error| fault(file, error))
 }
 
 /// The first common name of a certificate's subject. Empty, which is no role's name, if there is none to be read.

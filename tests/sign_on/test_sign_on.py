@@ -6,6 +6,7 @@ import itertools
 import json
 import os
 import pwd
+import select
 import socket
 import struct
 import subprocess
@@ -97,7 +98,11 @@ class SignOn(unittest.TestCase):
             "by_filter": f'{search} ldapsearchfilter="(&(sn=$username)(!(cn=bob)))"',
             "by_url": f"{url}??one?(%26(sn=$username)(!(cn=bob)))",
         }
+        cls.silent = cls.enterClassContext(socket.create_server(("127.0.0.1", 0)))
+        cls.silent.settimeout(TIMEOUT)
         cls.rules = cls.common | {
+            "first_silent": f'{ldap} {affixes} ldapserver="127.0.0.1:{cls.silent.getsockname()[1]} 127.0.0.1"',
+            "slash": f"oauth {oidc} scope=openid issuer={cls.issuer.url}/",
             "start_tls": f"{ldap} {affixes} ldaptls=1 tls_ca={trusted}",
             "ldaps": f"{ldap} {affixes} ldapscheme=ldaps ldapport={directory.tls_port} tls_ca={trusted}",
             "untrusted": f"{ldap} {affixes} ldaptls=1 tls_ca={other}",
@@ -159,15 +164,37 @@ class SignOn(unittest.TestCase):
         self.assertIn("28000", self.login("untrusted_issuer", "ann", self.issuer.token("ann")))
 
     def test_a_broken_directory_holds_up_nobody_else_and_is_passed_over(self):
-        silence, truncated, endless = b"", bytes.fromhex("30050201016100"), bytes.fromhex("30847fffffff") + bytes(20_000)
+        truncated, endless = bytes.fromhex("30050201016100"), bytes.fromhex("30847fffffff") + bytes(20_000)
         nested = b"".join(b"\x30\x82" + struct.pack("!h", 4 * depth) for depth in reversed(range(2000)))
-        for response in [silence, truncated, endless, nested]:
+        for response in [truncated, endless, nested]:
             with ThreadPoolExecutor() as pool:
                 waiting = pool.submit(self.login, "two_servers", "ann", "pässword")
                 with self.broken.accept()[0] as connection:
                     self.assertEqual(self.login("affixes", "ann", "pässword"), "ok")
                     connection.sendall(response)
                     self.assertEqual(waiting.result(), "ok")
+
+    def test_a_silent_directory_gets_only_anonymous_probes_until_it_responds(self):
+        def next_bind():
+            connection = self.enterContext(self.silent.accept()[0])
+            return connection, connection.recv(1024)
+
+        self.assertEqual(self.login("first_silent", "ann", "pässword"), "ok")
+        self.assertIn(b"cn=ann", next_bind()[1])
+        self.assertEqual(self.login("first_silent", "ann", "pässword"), "ok")
+        probe, request = next_bind()
+        self.assertNotIn(b"cn=ann", request)
+        probe.sendall(BIND_SUCCESS)
+
+        def is_asked_first():
+            self.assertEqual(self.login("first_silent", "ann", "pässword"), "ok")
+            return select.select([self.silent], [], [], 0)[0] and b"cn=ann" in next_bind()[1]
+
+        eventually("a login that asks the first server again", is_asked_first)
+
+    def test_the_final_slash_of_an_issuer_reaches_the_client(self):
+        status = json.loads(Wire(self.node.port, "slash", "ann").bearer("n,,\1auth=\1\1"))
+        self.assertEqual(status["openid-configuration"], f"{self.issuer.url}//.well-known/openid-configuration")
 
     def test_wrong_rules_are_explained_without_the_bind_password(self):
         ldap = "ldap ldapserver=localhost"

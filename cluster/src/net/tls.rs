@@ -25,7 +25,8 @@ use tokio_rustls::rustls::{self, ClientConfig, RootCertStore, ServerConfig};
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
 use super::rotation::Successor;
-use super::{ClusterId, ServerVerifier, SqlAuthority};
+use super::verifier::AnyCertificate;
+use super::{ClusterId, SqlAuthority};
 use crate::NodeId;
 use crate::rotation::RotationStep;
 
@@ -224,8 +225,7 @@ fn export<S>(stream: &TlsStream<S>, label: &[u8], context: Option<&[u8]>) -> io:
 /// A guest's end: the server has to prove the token before the guest sends or trusts anything.
 pub(super) fn guest_end() -> io::Result<TlsConnector> {
     let provider = crypto_provider();
-    let algorithms = provider.signature_verification_algorithms;
-    let verifier = ServerVerifier { roots: None, checks_name: false, algorithms };
+    let verifier = AnyCertificate(provider.signature_verification_algorithms);
     let config = ClientConfig::builder_with_provider(provider)
         .with_protocol_versions(&[&rustls::version::TLS13])
         .map_err(io::Error::other)?

@@ -1,11 +1,13 @@
 //! Identity providers (`docs/operating/single-sign-on.md`): another system checks the credentials, and the rule's `options` say which.
 //!
-//! `directory` and `ldap_url` describe an LDAP directory, and `ldap` binds to it. `issuer` fetches the keys of an OpenID Connect issuer, and
-//! `token` checks a JWT against them. Errors are sentences for the log, and never hold a password or a token.
+//! `directory` and `ldap_url` describe an LDAP directory, `ldap` binds to it, and `ldap_health` remembers its silent servers. `issuer`
+//! fetches the keys of an OpenID Connect issuer, and `token` checks a JWT against them.
+//! Errors are sentences for the log, and never hold a password or a token.
 
 mod directory;
 mod issuer;
 mod ldap;
+mod ldap_health;
 mod ldap_url;
 mod options;
 mod token;

@@ -3,7 +3,7 @@
 use super::shopper::Shops;
 use crate::admin::table;
 use crate::config::{Authentication, Config, Options};
-use crate::start::{Server, StartError, failed, print, reachable};
+use crate::start::{Server, StartError, failed, print};
 use cluster::net::Operator;
 use std::net::{SocketAddr, TcpListener};
 use std::path::PathBuf;
@@ -226,8 +226,6 @@ impl Demo {
 
     fn status_block(&self, password: Option<&str>, data: &str) -> String {
         let console = super::console_line(&self.config, self.members[0].http, password);
-        let (password, mode) =
-            password.map_or((String::new(), "disable"), |password| (format!(":{password}"), "require"));
         let mut text = format!("PhantomDB {}, {} nodes\n", cluster::version::full(), self.members.len());
         for (member, id) in self.members.iter().zip(1..) {
             let locality =
@@ -237,10 +235,10 @@ impl Demo {
                 member.sql, member.http, member.rpc
             );
         }
-        let all =
-            self.members.iter().map(|member| reachable(member.sql).to_string()).collect::<Vec<_>>().join(",");
+        let ports = Vec::from_iter(self.members.iter().map(|member| member.sql));
+        let url = crate::tls::connect_url(&self.config, &self.members[0].dir, &ports, password);
         text + &format!(
-            "  connect     postgresql://postgres{password}@{all}/postgres?sslmode={mode}\n{console}  data, logs  {}\n  sample data {data}\n  \
+            "  connect     {url}\n{console}  data, logs  {}\n  sample data {data}\n  \
              Type a node's number and Enter to kill it or to start it again, Enter alone to see nodes and leaders.\n  \
              q or Ctrl-C ends the cluster and removes its directory.\n",
             self.config.data_dir.display()

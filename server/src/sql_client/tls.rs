@@ -2,11 +2,10 @@
 
 use super::endpoint::Channel;
 use super::parameters::{Host, Parameters};
-use crate::tls::{binding, certificates};
-use cluster::net::ServerVerifier;
+use crate::tls::{Roots, ServerCheck, binding, certificates, identity};
+use rustls::ClientConfig;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{PrivateKeyDer, ServerName};
-use rustls::{ClientConfig, RootCertStore};
 use std::error::Error;
 use std::io;
 use std::sync::Arc;
@@ -65,40 +64,27 @@ impl Connector {
 }
 
 fn client_config(parameters: &Parameters, mode: Mode) -> Result<ClientConfig, Box<dyn Error>> {
-    let provider = cluster::net::crypto_provider();
-    let algorithms = provider.signature_verification_algorithms;
-    let verifier = Arc::new(ServerVerifier {
-        roots: roots(parameters, mode)?,
-        checks_name: mode == Mode::VerifyFull,
-        algorithms,
-    });
-    let builder = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions()?;
-    let builder = builder.dangerous().with_custom_certificate_verifier(verifier);
+    let builder = server_check(parameters, mode)?.into_config()?;
     let chain = parameters.file("sslcert", ".postgresql/postgresql.crt").filter(|_| mode != Mode::Disable);
     let Some(chain) = chain else { return Ok(builder.with_no_client_auth()) };
     let file = parameters.file("sslkey", ".postgresql/postgresql.key").ok_or("sslcert needs sslkey")?;
     let key = PrivateKeyDer::from_pem_file(&file).map_err(|error| format!("{}: {error}", file.display()))?;
-    Ok(builder.with_client_auth_cert(certificates(&chain)?, key)?)
+    Ok(builder.with_client_cert_resolver(identity(certificates(&chain)?, key)?))
 }
 
 /// As in libpq, `require` verifies the chain if there is a root certificate.
-fn roots(parameters: &Parameters, mode: Mode) -> Result<Option<RootCertStore>, Box<dyn Error>> {
+fn server_check(parameters: &Parameters, mode: Mode) -> Result<ServerCheck, Box<dyn Error>> {
     if parameters.get("sslrootcert") == Some("system") {
         // Anybody can get a certificate from a public authority, so only its name proves anything.
         if mode != Mode::VerifyFull {
             return Err("sslrootcert=system needs sslmode=verify-full".into());
         }
-        let mut roots = RootCertStore::empty();
-        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-        return Ok(Some(roots));
+        return Ok(ServerCheck::ChainAndName(Roots::of_system()));
     }
     match parameters.file("sslrootcert", ".postgresql/root.crt") {
-        Some(file) if mode >= Mode::Require => {
-            let mut roots = RootCertStore::empty();
-            certificates(&file)?.into_iter().try_for_each(|authority| roots.add(authority))?;
-            Ok(Some(roots))
-        }
+        Some(file) if mode == Mode::VerifyFull => Ok(ServerCheck::ChainAndName(Roots::read(&file)?)),
+        Some(file) if mode >= Mode::Require => Ok(ServerCheck::Chain(Roots::read(&file)?)),
         None if mode >= Mode::VerifyCa => Err("this sslmode needs sslrootcert or --server-cert".into()),
-        _ => Ok(None),
+        _ => Ok(ServerCheck::None),
     }
 }

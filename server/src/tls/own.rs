@@ -35,6 +35,15 @@ pub(super) fn directory(data_dir: &Path) -> PathBuf {
     data_dir.join("certs")
 }
 
+pub(super) fn trusted_file(data_dir: &Path) -> PathBuf {
+    directory(data_dir).join(TRUSTED)
+}
+
+/// Whether a node has made this certificate to sign those of the nodes.
+pub(super) fn is_authority(certificate: &[u8]) -> bool {
+    common_name(certificate).starts_with(SqlAuthority::NAME_PREFIX)
+}
+
 /// The authority that a node has used alone. It goes on if the node founds a cluster.
 pub(crate) fn authority(data_dir: &Path) -> io::Result<Option<SqlAuthority>> {
     Ok(Stored::read(&directory(data_dir))?.authority())
@@ -155,10 +164,9 @@ impl Stored {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use cluster::net::ServerVerifier;
+    use crate::tls::Roots;
+    use crate::tls::certificate::Purpose;
     use std::fs;
-    use tokio_rustls::rustls::RootCertStore;
-    use tokio_rustls::rustls::client::danger::ServerCertVerifier;
     use tokio_rustls::rustls::pki_types::{ServerName, UnixTime};
 
     fn presented(dir: &Path, host: &str, trust: &SqlTrust) -> String {
@@ -166,17 +174,14 @@ mod tests {
     }
 
     fn trusted(dir: &Path) -> String {
-        fs::read_to_string(directory(dir).join(TRUSTED)).unwrap()
+        fs::read_to_string(trusted_file(dir)).unwrap()
     }
 
     fn verifies(trusted: &str, presented: &str, host: &str) -> bool {
-        let mut roots = RootCertStore::empty();
-        roots.add_parsable_certificates(CertificateDer::pem_slice_iter(trusted.as_bytes()).flatten());
-        let algorithms = cluster::net::crypto_provider().signature_verification_algorithms;
-        let verifier = ServerVerifier { roots: Some(roots), checks_name: true, algorithms };
+        let roots = Roots::of(&Vec::from_iter(CertificateDer::pem_slice_iter(trusted.as_bytes()).flatten()));
         let shown = CertificateDer::from_pem_slice(presented.as_bytes()).unwrap();
         let name = ServerName::try_from(host).unwrap();
-        verifier.verify_server_cert(&shown, &[], &name, &[], UnixTime::now()).is_ok()
+        roots.verify(&shown, &[], Purpose::Server, Some(&name), UnixTime::now()).is_ok()
     }
 
     fn store_self_signed(dir: &Path, name: &str) -> String {

@@ -20,6 +20,7 @@ const KEY_LIFETIME: Duration = Duration::from_secs(600);
 const FETCH_INTERVAL: Duration = Duration::from_secs(5);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 const MAX_DOCUMENT_BYTES: usize = 1 << 20;
+const DISCOVERY_PATH: &str = "/.well-known/openid-configuration";
 
 type Failure = Box<dyn Error + Send + Sync>;
 
@@ -69,8 +70,9 @@ impl Issuer {
         })
     }
 
+    /// Clients are told this URL. libpq derives the issuer from it and compares that exactly, so a final slash must stay.
     pub(crate) fn discovery_url(&self) -> String {
-        format!("{}/.well-known/openid-configuration", self.url.trim_end_matches('/'))
+        format!("{}{DISCOVERY_PATH}", self.url)
     }
 
     /// Returns the client's name.
@@ -111,10 +113,12 @@ impl Issuer {
     }
 
     async fn fetch_keys(&self) -> Result<Vec<Key>, Failure> {
-        let tls = self.authorities.client_config().await?;
+        let tls = self.authorities.https_config().await?;
         let builder = Client::builder().redirect(redirect::Policy::none()).no_proxy().http1_only();
         let client = builder.timeout(REQUEST_TIMEOUT).use_preconfigured_tls(tls).build()?;
-        let discovery: Discovery = serde_json::from_slice(&get(&client, &self.discovery_url()).await?)?;
+        // OpenID Connect Discovery 1.0, 4.1 removes a final slash.
+        let document = format!("{}{DISCOVERY_PATH}", self.url.trim_end_matches('/'));
+        let discovery: Discovery = serde_json::from_slice(&get(&client, &document).await?)?;
         if discovery.issuer != self.url {
             return Err("its discovery document names another issuer".into());
         }

@@ -2,6 +2,8 @@
 
 use super::Denial;
 use super::directory::{Directory, Encryption, Lookup, Search, USER_NAME};
+use super::ldap_health::Health;
+use super::trust::Authorities;
 use futures::FutureExt;
 use ldap3::exop::Exop;
 use ldap3::{Ldap, LdapConnAsync, LdapConnSettings, SearchEntry, SearchOptions, StdStream};
@@ -11,7 +13,7 @@ use std::collections::BTreeMap;
 use std::error::Error;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
 use tokio::net::{TcpStream, UnixStream};
 use tokio::sync::Semaphore;
@@ -29,53 +31,99 @@ const BUSY_OR_UNAVAILABLE: [u32; 2] = [51, 52];
 
 /// Each check takes three file descriptors.
 const MAX_CHECKS: usize = 16;
-/// By server, so that one that hangs holds up no login by another.
-static CHECKS: Mutex<BTreeMap<(String, u16), Arc<Semaphore>>> = Mutex::new(BTreeMap::new());
+/// Each server has its own permits, so that one that hangs holds up no login by another.
+static SERVERS: Mutex<BTreeMap<(String, u16), Arc<Server>>> = Mutex::new(BTreeMap::new());
 
 type Failure = Box<dyn Error + Send + Sync>;
 /// The distinguished name, or why the server does not accept the credentials.
 type Verdict = Result<String, String>;
 
-/// The first server that gives a verdict decides.
+struct Server {
+    host: String,
+    port: u16,
+    checks: Semaphore,
+    health: Mutex<Health>,
+}
+
+/// The first server that gives a verdict decides. Those that are known to be silent are asked last.
 pub(super) async fn verify(directory: &Directory, role: &str, password: &str) -> Result<String, Denial> {
     // Such a bind is anonymous, and can succeed.
     if password.is_empty() {
         return Err(Denial::Invalid("the password is empty".to_owned()));
     }
+    let (silent, responsive): (Vec<_>, Vec<_>) =
+        directory.servers.iter().map(Server::at).partition(|server| server.health.lock().is_silent());
+    for server in silent.iter().filter(|server| server.health.lock().claim_probe(Instant::now())) {
+        tokio::spawn(server.clone().probe(directory.encryption, directory.authorities.clone()));
+    }
     let mut failures = Vec::new();
-    for (host, port) in &directory.servers {
-        let new = || Arc::new(Semaphore::new(MAX_CHECKS));
-        let checks = CHECKS.lock().entry((host.clone(), *port)).or_insert_with(new).clone();
-        let _permit = checks.acquire().await;
-        // ldap3 panics on some malformed responses.
-        let asked = AssertUnwindSafe(ask(directory, (host, *port), role, password)).catch_unwind();
-        let failure = match tokio::time::timeout(TIMEOUT, asked).await {
-            Ok(Ok(Ok(verdict))) => return verdict.map_err(Denial::Invalid),
-            Ok(Ok(Err(error))) => error.to_string(),
-            Ok(Err(_)) => "malformed response".to_owned(),
-            Err(_) => format!("no response within {TIMEOUT:?}"),
-        };
-        failures.push(format!("LDAP server {host}, port {port}: {failure}"));
+    for server in responsive.into_iter().chain(silent) {
+        let check = |ldap| bind(ldap, &directory.lookup, role, password);
+        match server.ask(directory.encryption, &directory.authorities, check).await {
+            Ok(verdict) => return verdict.map_err(Denial::Invalid),
+            Err(why) => failures.push(format!("LDAP server {}, port {}: {why}", server.host, server.port)),
+        }
     }
     Err(Denial::Unavailable(failures.join("; ")))
 }
 
-async fn ask(
-    directory: &Directory,
-    server: (&str, u16),
-    role: &str,
-    password: &str,
-) -> Result<Verdict, Failure> {
-    let mut socket = TcpStream::connect(server).await?;
-    socket.set_nodelay(true)?;
-    let check = |ldap| bind(ldap, &directory.lookup, role, password);
-    match directory.encryption {
-        Encryption::None => return over(socket, check).await,
-        Encryption::StartTls => over(&mut socket, start_tls).await?,
-        Encryption::Tls => {}
+impl Server {
+    fn at(address: &(String, u16)) -> Arc<Server> {
+        let (host, port) = address.clone();
+        let new =
+            || Arc::new(Server { host, port, checks: Semaphore::new(MAX_CHECKS), health: Mutex::default() });
+        SERVERS.lock().entry(address.clone()).or_insert_with(new).clone()
     }
-    let connector = TlsConnector::from(Arc::new(directory.authorities.client_config().await?));
-    over(connector.connect(ServerName::try_from(server.0.to_owned())?, socket).await?, check).await
+
+    /// Finds out by an anonymous bind whether the server responds again. Even a refusal tells that.
+    async fn probe(self: Arc<Self>, encryption: Encryption, authorities: Authorities) {
+        let bind = |mut ldap: Ldap| async move { ldap.simple_bind("", "").await.map_err(Failure::from) };
+        _ = self.ask(encryption, &authorities, bind).await;
+    }
+
+    /// Waits for a permit, runs the requests within the timeout, and records the outcome in the server's health.
+    async fn ask<T, F: Future<Output = Result<T, Failure>>>(
+        &self,
+        encryption: Encryption,
+        authorities: &Authorities,
+        requests: impl FnOnce(Ldap) -> F,
+    ) -> Result<T, String> {
+        let queued = Instant::now();
+        let _permit = self.checks.acquire().await;
+        if self.health.lock().was_found_silent_since(queued) {
+            return Err("no response to the logins before this one".to_owned());
+        }
+        let began = Instant::now();
+        // ldap3 panics on some malformed responses.
+        let asked = AssertUnwindSafe(self.connect(encryption, authorities, requests)).catch_unwind();
+        let outcome = match tokio::time::timeout(TIMEOUT, asked).await {
+            Ok(Ok(outcome)) => outcome.map_err(|error| error.to_string()),
+            Ok(Err(_)) => Err("malformed response".to_owned()),
+            Err(_) => Err(format!("no response within {TIMEOUT:?}")),
+        };
+        match outcome {
+            Ok(_) => self.health.lock().record_response(Instant::now()),
+            Err(_) => self.health.lock().record_failure(began, Instant::now()),
+        }
+        outcome
+    }
+
+    async fn connect<T, F: Future<Output = Result<T, Failure>>>(
+        &self,
+        encryption: Encryption,
+        authorities: &Authorities,
+        requests: impl FnOnce(Ldap) -> F,
+    ) -> Result<T, Failure> {
+        let mut socket = TcpStream::connect((self.host.as_str(), self.port)).await?;
+        socket.set_nodelay(true)?;
+        match encryption {
+            Encryption::None => return over(socket, requests).await,
+            Encryption::StartTls => over(&mut socket, start_tls).await?,
+            Encryption::Tls => {}
+        }
+        let connector = TlsConnector::from(Arc::new(authorities.ldap_config().await?));
+        over(connector.connect(ServerName::try_from(self.host.clone())?, socket).await?, requests).await
+    }
 }
 
 /// Runs requests over a stream. ldap3 gets one end of a socket pair, because it takes only sockets, and reads without a limit.

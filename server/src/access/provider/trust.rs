@@ -1,14 +1,18 @@
 //! How the server knows that it is talking to the provider: by a certificate, or because the provider is on this machine.
 
 use super::ProviderOptions;
+use crate::tls::{Roots, ServerCheck};
 use rustls::pki_types::CertificateDer;
 use rustls::{ClientConfig, RootCertStore};
+use std::error::Error;
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::LazyLock;
 
 static SYSTEM_AUTHORITIES: LazyLock<Vec<CertificateDer<'static>>> =
     LazyLock::new(|| rustls_native_certs::load_native_certs().certs);
+
+type Failure = Box<dyn Error + Send + Sync>;
 
 /// The file of the option `tls_ca`, or else the system's authorities.
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -19,17 +23,27 @@ impl Authorities {
         Authorities(options.take("tls_ca").map(PathBuf::from))
     }
 
-    pub(super) async fn client_config(&self) -> Result<ClientConfig, String> {
+    /// Verifies a certificate as libpq does under `sslmode=verify-full`.
+    pub(super) async fn ldap_config(&self) -> Result<ClientConfig, Failure> {
         let file = self.0.clone();
         let read = tokio::task::spawn_blocking(move || match file {
-            Some(file) => crate::tls::certificates(&file).map_err(|error| error.to_string()),
+            Some(file) => Roots::read(&file),
+            None => Ok(Roots::of_system()),
+        });
+        Ok(ServerCheck::ChainAndName(read.await??).into_config()?.with_no_client_auth())
+    }
+
+    /// Verifies a certificate by the rules of the web.
+    pub(super) async fn https_config(&self) -> Result<ClientConfig, Failure> {
+        let file = self.0.clone();
+        let read = tokio::task::spawn_blocking(move || match file {
+            Some(file) => crate::tls::certificates(&file),
             None => Ok(SYSTEM_AUTHORITIES.clone()),
         });
         let mut roots = RootCertStore::empty();
-        roots.add_parsable_certificates(read.await.map_err(|error| error.to_string())??);
+        roots.add_parsable_certificates(read.await??);
         let builder = ClientConfig::builder_with_provider(cluster::net::crypto_provider());
-        let builder = builder.with_safe_default_protocol_versions().map_err(|error| error.to_string())?;
-        Ok(builder.with_root_certificates(roots).with_no_client_auth())
+        Ok(builder.with_safe_default_protocol_versions()?.with_root_certificates(roots).with_no_client_auth())
     }
 }
 

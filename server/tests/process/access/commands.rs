@@ -1,7 +1,7 @@
 //! The commands that connect to the SQL port take what libpq takes.
 
 use super::certificates::{authority, issue, named};
-use super::{PASSWORD, Site, psql};
+use super::{PASSWORD, Site, psql, who};
 use crate::process::harness::binary;
 use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
@@ -24,6 +24,9 @@ fn commands_take_the_printed_url_variables_and_the_password_file() {
     let site = Site::with_rules("hostssl all all all scram-sha-256");
     let server = site.start(&[]);
     let url = server.status_block.split_whitespace().find(|word| word.starts_with("postgresql:")).unwrap();
+    assert!(
+        url.ends_with(&format!("?sslmode=verify-full&sslrootcert={}", site.path("data/certs/server.crt")))
+    );
     let backups = site.path("backups");
     for (words, expected) in [
         (vec!["backup", "create", backups.as_str()], ": full, "),
@@ -87,4 +90,47 @@ fn commands_check_what_sslmode_asks_for() {
         let printed = run(&site, &["cluster", "status", "--url", &url], &[]);
         assert!(printed.contains(expected), "{words}: {printed}");
     }
+}
+
+/// The commands are those of PostgreSQL's manual, "Creating Certificates", with faster keys.
+/// What `x509` signs there has version 1 and only a common name.
+#[test]
+fn certificates_from_the_manual_of_postgres_work_at_both_ends() {
+    const OPENSSL: &str = "set -e; umask 077
+        key='-newkey ec -pkeyopt ec_paramgen_curve:P-256'
+        openssl req -new -x509 $key -nodes -subj /CN=root -keyout root.key -out root.crt
+        for name in localhost postgres; do
+            openssl req -new $key -nodes -subj /CN=$name -keyout $name.key |
+                openssl x509 -req -CA root.crt -CAkey root.key -CAcreateserial -out $name.crt
+        done
+        cat root.crt >> localhost.crt";
+    let site = Site::with_rules("hostssl all all all cert");
+    assert!(
+        Command::new("sh")
+            .args(["-c", OPENSSL])
+            .current_dir(site.path(""))
+            .output()
+            .unwrap()
+            .status
+            .success()
+    );
+    let [root, chain, key, own, own_key] =
+        ["root.crt", "localhost.crt", "localhost.key", "postgres.crt", "postgres.key"]
+            .map(|file| site.path(file));
+    let why = site.rejection(&["--tls-cert", &chain, "--tls-key", &own_key, "--tls-client-ca", &root]);
+    assert!(why.contains("KeyMismatch"), "{why}");
+    let server = site.start(&["--tls-cert", &chain, "--tls-key", &key, "--tls-client-ca", &root]);
+    let shown = format!("sslcert={own} sslkey={own_key}");
+    for version in ["TLSv1.2", "TLSv1.3"] {
+        let words =
+            format!("{shown} sslmode=verify-ca sslrootcert={root} ssl_max_protocol_version={version}");
+        assert_eq!(who(&server, &words), "postgres");
+    }
+
+    let url = server.status_block.split_whitespace().find(|word| word.starts_with("postgresql:")).unwrap();
+    assert!(url.contains("@localhost:") && url.contains("sslmode=verify-full"), "{url}");
+    let variables = [("PGSSLCERT", own.as_str()), ("PGSSLKEY", own_key.as_str())];
+    let status = |url: &str| run(&site, &["cluster", "status", "--url", url], &variables);
+    assert_eq!(status(url), STATUS);
+    assert!(status(&url.replace("@localhost:", "@127.0.0.1:")).contains("is only valid for localhost"));
 }
