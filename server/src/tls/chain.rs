@@ -1,8 +1,9 @@
 //! The chain from a peer's certificate to a trusted root, checked by OpenSSL's rules, which libpq and PostgreSQL apply.
 //!
 //! The rules of the web, which rustls applies, differ in both directions. They refuse certificates of version 1 and an authority's
-//! certificate as a peer's, which are what PostgreSQL's manual makes. They also trust a root that has expired, is no authority, or
-//! is not self-signed.
+//! certificate as a peer's, which are what PostgreSQL's manual makes. They also trust a root that has expired or is no authority.
+//!
+//! As with OpenSSL's option `-partial_chain`, a chain may end in a trusted intermediate authority. That trusts less than its root would.
 
 use super::certificate::{Certificate, Purpose};
 use super::{TlsError, certificates, fault};
@@ -34,8 +35,8 @@ impl std::fmt::Debug for NotAnAuthority {
 impl Roots {
     pub(crate) fn read(file: &Path) -> Result<Arc<Roots>, TlsError> {
         let roots = Roots::of(&certificates(file)?);
-        if !roots.0.iter().any(Certificate::is_self_signed) {
-            return Err(fault(file, "no self-signed certificate in it: add the root that has signed these"));
+        if roots.0.is_empty() {
+            return Err(fault(file, "no valid certificate in it"));
         }
         Ok(Arc::new(roots))
     }
@@ -85,7 +86,7 @@ impl Roots {
         check_name_constraints(&peer, &authorities, purpose, host, now)
     }
 
-    /// Returns the peer's issuer, then that one's, up to the root. A self-signed peer has none, and must be trusted itself.
+    /// Returns the peer's issuer, then that one's, up to the last trusted one. A self-signed peer has none, and must be trusted itself.
     fn authorities_of<'c>(
         &'c self,
         peer: &'c Certificate,
@@ -103,11 +104,13 @@ impl Roots {
                 // Above a trusted certificate, OpenSSL looks only at trusted ones.
                 sent = &[];
             }
-            last = trusted.or_else(|| issuer_among(sent)).ok_or(CertificateError::UnknownIssuer)?;
+            let Some(issuer) = trusted.or_else(|| issuer_among(sent)) else { break };
+            last = issuer;
             authorities.push(last);
         }
-        let is_root = last.is_self_signed() && self.0.iter().any(|trusted| trusted.der == last.der);
-        if is_root { Ok(authorities) } else { Err(CertificateError::UnknownIssuer) }
+        let may_end = last.is_self_signed() || !authorities.is_empty();
+        let is_trusted = may_end && self.0.iter().any(|trusted| trusted.der == last.der);
+        if is_trusted { Ok(authorities) } else { Err(CertificateError::UnknownIssuer) }
     }
 }
 
@@ -193,7 +196,6 @@ mod tests {
             ("root", "deep middle", true, true),
             ("root middle", "deep", true, true),
             ("root", "deep", false, false),
-            ("middle", "deep middle root", false, false),
             ("root", "below-leaf leaf", false, false),
             ("v1", "below-v1", true, true),
             ("plain", "below-plain", false, false),
@@ -221,7 +223,12 @@ mod tests {
                 assert_eq!(verdicts, (is_valid, is_valid), "{sent} under {trusted} as {name}: {ours:?}");
             }
         }
-        assert!(Roots::read(&dir.path().join("middle")).is_err());
+        let middle = Roots::read(&dir.path().join("middle")).unwrap();
+        for (sent, is_valid) in [("deep", true), ("deep middle root", true), ("leaf root", false)] {
+            let chain = read(sent);
+            let verdict = middle.verify(&chain[0], &chain[1..], Purpose::Client, None, UnixTime::now());
+            assert_eq!(verdict.is_ok(), is_valid, "{sent} under an intermediate authority: {verdict:?}");
+        }
 
         let (roots, intact) = (Roots::of(&read("root")), read("middle").remove(0));
         for (at, bit) in (0..intact.len()).flat_map(|at| [(at, 0x01), (at, 0x80)]) {
