@@ -50,7 +50,15 @@ VALUES = {
     "tsquery": "a & !b",
     "xml": "<a>b</a>",
     "int[]": "{}~[0:1]={1,NULL}~{{1},{2}}",
-    "text[]": '{"a,b","NULL",""}',
+    "text[]": r'{"a,b","NULL","",NULL,"{\\\"}"}~{}',
+    "float8[]": "{{NaN,1e300},{NULL,-0}}~{}",
+    "numeric[]": "{1.25,NULL,-0.5}",
+    "bytea[]": r'{"\\x00",""}',
+    "uuid[]": "{a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11,NULL}",
+    "jsonb[]": r'{"[1]","\"x\"",null,"null"}',
+    "timestamptz[]": '{"0044-03-15 12:00+00 BC",infinity}',
+    "box[]": "{(1,1),(0,0);(2,2),(1,1)}",
+    "positive[]": "{5}",
     "daterange": "empty~[2024-01-02,)",
     "int4multirange": "{[1,2),[4,5)}",
     "mood": "NA~",
@@ -78,6 +86,25 @@ class Export(Case):
                 self.cli("export", file, "--table=t", "--no-formula-guard")
                 self.cli("import", file, "--table", table, "--replace", "--keep-all-rows")
                 self.assertEqual(self.sql(f"SELECT t::text FROM {table} t ORDER BY 1"), expected)
+
+    def test_other_programs_see_the_types_of_a_parquet_file(self) -> None:
+        query = """SELECT ARRAY[[1, 2], [3, NULL]] AS a, gen_random_uuid() AS u, n, '{}'::json AS j, 'NaN'::numeric AS x
+            FROM (VALUES (1.5), (-0.125)) v (n)"""
+        self.assertIn("The column x is written as text", self.cli("export", "t.parquet", "--query", query))
+        # Without Arrow's schema, the import finds no SQL types in the file.
+        self.cli("import", self.write("t.parquet", (self.dir / "t.parquet").read_bytes().replace(b"ARROW:", b"OTHER:")))
+        self.assertEqual(
+            self.sql("SELECT a, pg_typeof(u), n, pg_typeof(n), pg_typeof(j), pg_typeof(x) FROM t WHERE n > 0"),
+            "[[1, 2], [3, null]]|uuid|1.500|numeric|jsonb|text",
+        )
+
+    def test_rows_after_those_that_decide_the_types(self) -> None:
+        query = "VALUES (1.50, ARRAY[1], repeat('x', 9 << 20)), ({}, ARRAY[{}], '')"
+        self.cli("export", "t.parquet", "--query", query.format("1000.125", "2"))
+        self.cli("import", "t.parquet", "--ignore=column3")
+        self.assertEqual(self.sql("TABLE t ORDER BY 1"), "1.50|{1}\n1000.125|{2}")
+        for number, items in [("1e-19", "2"), ("1e20", "2"), ("1", "[2]")]:
+            self.assertIn("cannot hold", self.cli("export", "t.parquet", "--query", query.format(number, items), code=1))
 
     def test_formulas_and_repeated_names(self) -> None:
         export = ["export", "-", "--query", 'SELECT \'=a\' AS "@", -1 AS "@";']

@@ -35,6 +35,23 @@ class Loading(Case):
         self.load("5,e,1", "--replace")
         self.assertEqual(self.sql("TABLE t"), "5|e|1|∅")
 
+    def test_a_name_finds_its_table_and_creates_no_other(self) -> None:
+        self.sql('CREATE SCHEMA app; CREATE TABLE app.orders (n int); CREATE TABLE "v1.old" (n int)')
+        file = self.write("orders.csv", "n\n1")
+        for name, code, expected in [
+            ("app.orders", 0, "into app.orders"),
+            ('App."orders"', 0, "into app.orders"),
+            ("v1.old", 0, "into public.v1.old"),
+            ("app.fresh", 0, "into app.fresh"),
+            ("orders", 1, "but app.orders does"),
+            ('app."Orders"', 1, "but app.orders does"),
+            ("ap.orders", 1, 'the schema "ap" does not exist'),
+        ]:
+            self.assertIn(expected, self.cli("import", file, "--table", name, "--append", code=code))
+        self.assertEqual((self.tables(), self.cli("export", "-", "--table=app.orders")), ("v1.old", "n\r\n1\r\n1\r\n"))
+        self.cli("import", file, "--schema=public", "--table=app.orders")
+        self.assertIn("both the tables", self.cli("import", file, "--table=app.orders", "--replace", code=1))
+
     def test_an_error_has_its_place_and_changes_nothing(self) -> None:
         self.sql(TABLE)
         for mode in ["--replace", "--upsert"]:

@@ -26,6 +26,7 @@ READINGS = [
     ("a,b,c,d\nNO,NA,1.2.10,True", "a text, b text, c text, d boolean: NO|NA|1.2.10|True"),
     ('a,b\n"",1\n" x ",9223372036854775808', "a text, b numeric: |1 /  x |9223372036854775808"),
     ('a,b\n"1,234",0.5', "a bigint, b numeric: 1234|0.5"),
+    ('a,b\n"101,102,103",x\n"1,200",y', "a bigint, b text: 101102103|x / 1200|y"),
     ("a\n1/13/2024 12:05 AM", "a timestamp: 2024-01-13 00:05"),
     ("1,,\n2,x,y", "column1 bigint, column2 text, column3 text: 1|∅|∅ / 2|x|y"),
     (",xmin,A,a\n0,1,2,3", "column1 bigint, xmin_2 bigint, a bigint, a_2 bigint: 0|1|2|3"),
@@ -38,6 +39,8 @@ QUESTIONS = [
     ("n;m\n1.234;x", "--decimal=comma", "n bigint, m text: 1234|x"),
     ("n\n1,5\n2,5", "--delimiter=;", "n numeric: 1.5 / 2.5"),
     ("d\n13/1/2025\n1/13/2025", "--type=d=text", "d text: 13/1/2025 / 1/13/2025"),
+    ('a,ids\nx,"101,102,103"\ny,7', "--type=ids=text", "a text, ids text: x|101,102,103 / y|7"),
+    ("a,n\nx,555 123 456", "--type=n=bigint", "a text, n bigint: x|555123456"),
     ("date\n45352", "--type=date=date", "date date: 2024-03-01 00:00:00"),
     ("a,n\nx,1\nTotal,1", "--skip-footer=1", "a text, n bigint: x|1"),
     ("a,n\nx,1\n,\nAs of May,\nNot audited,", "--skip-footer=2", "a text, n bigint: x|1"),
@@ -62,6 +65,9 @@ REFUSALS = [
     (gzip.compress(b"1,2\n" * (1 << 18)) * 100, "200 times its size"),
     (gzip.compress(CLEAN.encode())[:-4], "unexpected end"),
     ((SAMPLES / "orders.parquet").read_bytes()[:-1], "truncated"),
+    ((SAMPLES / "spark.parquet").read_bytes().replace(b"Zo", b"Jo"), "checksum"),
+    ((SAMPLES / "spark.parquet").read_bytes().replace(b"3.5.0", b"2.4.8"), "Julian calendar"),
+    ((SAMPLES / "duckdb.parquet").read_bytes(), 'column "anything": Parquet\'s type VARIANT is not supported'),
     # These footers declare 2^31 - 1 children of the schema's root, and as many row groups.
     (b"PAR1\x15\x02\x19\x1c\x48\x01a\x15\xfe\xff\xff\xff\x0f\0\0\x0f\0\0\0PAR1", "not readable as Parquet"),
     (b"PAR1\x15\x02\x19\x1c\x48\x01a\0\x29\xfc\xff\xff\xff\xff\x07\0\x10\0\0\0PAR1", "not readable as Parquet"),
@@ -126,6 +132,32 @@ class Reading(Case):
             '[1, null]|{"a": "x\\"", "b": [1.5, "NaN"]}|{"k": true}|red|00000000-0000-0000-0000-000000000001|'
             "2024-01-02 03:00:00+00|30:00:00|18446744073709551615|∅|x",
         )
+
+    def test_files_of_other_programs_keep_their_meaning(self) -> None:
+        self.env["PGTZ"] = "Asia/Tokyo"
+        self.cli("import", SAMPLES / "spark.parquet", "--type=name=text")
+        self.assertEqual(self.sql("TABLE spark"), '9999-12-31 09:00:00+09|["0001-01-01 00:00:00+00"]|Zoë')
+        self.assertIn("INTERVAL", self.cli("import", SAMPLES / "duckdb.parquet", "--ignore=anything", code=1))
+        self.cli("import", SAMPLES / "duckdb.parquet", "--ignore=anything", "--ignore=span", "--type=noon=timetz")
+        self.assertEqual(
+            self.sql("TABLE duckdb"), '{"id": "00000000-0000-0000-0000-000000000001", "doc": [1]}|infinity|10:00:00+00'
+        )
+        self.cli("import", SAMPLES / "from_1904.xlsx", "--type=serial=date")
+        self.assertEqual(self.sql("TABLE from_1904"), "2025-03-01|2025-03-01")
+
+    def test_folders_name_columns(self) -> None:
+        for folder, content in [
+            ("year=2024/city=S%C3%A3o%2FPaulo", "id\n1"),
+            ("year=2025/city=__HIVE_DEFAULT_PARTITION__", '{"id": 2}'),
+            ("year=2026/city=other", "id,city\n3,Rome"),
+        ]:
+            (self.dir / folder).mkdir(parents=True)
+            self.write(f"{folder}/part", content)
+        self.cli("import", "*/*/part", "--table=t")
+        self.assertEqual(self.sql("SELECT id, year + 0, city FROM t ORDER BY id"), "1|2024|São/Paulo\n2|2025|∅\n3|2026|Rome")
+        self.sql("CREATE TABLE u (id int, city text)")
+        self.assertIn("year of the folders' names is left out", self.cli("import", "*/*/part", "--table=u", "--append"))
+        self.assertEqual(self.sql("TABLE u ORDER BY id"), "1|São/Paulo\n2|∅\n3|Rome")
 
     def test_rows_cross_the_borders_of_blocks(self) -> None:
         for start, row in [("a,n\r\n", '"é""\r\n",-1.5e+0\r\n'), ("", '{"a":"é\\"\\r\\n","n":-1.5e+0}\r\n')]:

@@ -4,12 +4,12 @@ use crate::import::about;
 use crate::print::{Output, count, report};
 use crate::{Client, Command, Exit};
 use clap::ValueEnum;
-use postgres_protocol::escape::escape_identifier;
 use std::fs::{File, Permissions};
 use std::io::{self, BufWriter, IsTerminal, Write};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use transfer::export::{ExportFormat, Exported, Formulas};
+use transfer::import::TableName;
 use transfer::{Error, Result};
 
 #[derive(clap::Args)]
@@ -19,7 +19,7 @@ pub struct Export {
     /// The query
     #[arg(long, short = 'c', value_name = "SQL", required_unless_present = "table", conflicts_with_all = ["table", "schema"], allow_hyphen_values = true)]
     query: Option<String>,
-    /// The exact name of a table or view, in place of a query
+    /// A table or view, named as for an import, in place of a query
     #[arg(long, value_name = "NAME")]
     table: Option<String>,
     /// The table's schema [default: by the search path]
@@ -35,22 +35,24 @@ pub struct Export {
 
 impl Command for Export {
     fn run(&self, client: &mut Client<'_>) -> Result<Exit> {
-        let table = Vec::from_iter(self.schema.iter().chain(&self.table).map(|name| escape_identifier(name)))
-            .join(".");
-        let export = transfer::export::Export {
-            sql: self.query.clone().unwrap_or_else(|| format!("SELECT * FROM {table}")),
-            params: vec![],
-            format: self.format()?,
-            formulas: Formulas::guard_if(!self.no_formula_guard),
-        };
-        let is_stdout = self.file == Path::new("-");
-        if is_stdout && export.format == ExportFormat::Parquet && io::stdout().is_terminal() {
+        let (format, is_stdout) = (self.format()?, self.file == Path::new("-"));
+        if is_stdout && format == ExportFormat::Parquet && io::stdout().is_terminal() {
             return Err(Error::input("a terminal cannot show Parquet: name a file"));
         }
-        let connection = client.connect()?;
+        let mut connection = client.connect()?;
+        let sql = match &self.table {
+            Some(name) => {
+                let table = TableName::resolve(&mut connection, self.schema.as_deref(), name)?;
+                format!("SELECT * FROM {}", table.quoted())
+            }
+            None => self.query.clone().unwrap_or_default(),
+        };
+        let formulas = Formulas::guard_if(!self.no_formula_guard);
+        let export = transfer::export::Export { sql, params: vec![], format, formulas };
         let write = |out: &mut (dyn Write + Send)| export.run(connection, out);
-        let Exported { rows, guarded } =
+        let Exported { rows, guarded, notes } =
             if is_stdout { write(&mut Output::new())? } else { replace(&self.file, write)? };
+        notes.iter().for_each(|note| report(&format!("NOTE: {note}")));
         if guarded > 0 {
             let values = count(guarded, "value");
             report(&format!(

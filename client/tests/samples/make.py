@@ -1,11 +1,13 @@
-"""Writes the binary samples with other programs' libraries: pip install openpyxl pyarrow."""
+"""Writes the binary samples with other programs' libraries: pip install duckdb openpyxl pyarrow."""
 
 import uuid
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, date, datetime, timedelta
 from pathlib import Path
 
+import duckdb
 import openpyxl
 import pyarrow as pa
+from openpyxl.utils.datetime import CALENDAR_MAC_1904
 from pyarrow import csv, parquet
 
 HERE = Path(__file__).parent
@@ -30,6 +32,30 @@ nested = {
 }
 hostile = pa.field("hostile", pa.string(), metadata={"phantomdb.type": "text, injected int"})
 parquet.write_table(pa.table(nested).append_column(hostile, [["x"]]), HERE / "nested.parquet")
+
+first, last = datetime.fromisoformat("0001-01-01"), datetime.fromisoformat("9999-12-31")
+history = pa.table({"until": [last], "earlier": [[first]], "name": ["Zoë".encode()]})
+spark = {"org.apache.spark.sql.parquet.row.metadata": "{}", "org.apache.spark.version": "3.5.0"}
+with parquet.ParquetWriter(
+    HERE / "spark.parquet",
+    history.schema,
+    compression="none",
+    store_schema=False,
+    use_deprecated_int96_timestamps=True,
+    write_page_checksum=True,
+    write_statistics=False,
+) as writer:
+    writer.write_table(history)
+    writer.add_key_value_metadata(spark)
+
+duckdb.sql(f"""COPY (SELECT {{'id': uuid '{uuid.UUID(int=1)}', 'doc': '[1]'::json}} AS nested, 'infinity'::timestamp_ns AS never,
+    '12:00:00+02'::timetz AS noon, {{'a': 1}}::variant AS anything, INTERVAL 1 MONTH AS span) TO '{HERE}/duckdb.parquet'""")
+
+workbook = openpyxl.Workbook()
+workbook.epoch = CALENDAR_MAC_1904
+workbook.active.append(["formatted", "serial"])
+workbook.active.append([date(2025, 3, 1), 44255])
+workbook.save(HERE / "from_1904.xlsx")
 
 workbook = openpyxl.Workbook()
 workbook.active.title = "Orders"

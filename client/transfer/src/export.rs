@@ -1,11 +1,15 @@
 //! Writes the result of a `query` as `text` (CSV or JSON Lines) or as `parquet`, in constant memory.
+//!
+//! `schema` chooses the types of a Parquet file, and `array` takes arrays apart for its lists.
 
+mod array;
 mod parquet;
 mod query;
+mod schema;
 mod text;
 
-pub(crate) use parquet::TYPE_KEY;
 pub use query::{Export, ExportFormat, Exported};
+pub(crate) use schema::{SCALE_KEY, TYPE_KEY};
 pub use text::{CsvWriter, Formulas, is_number, push_json_object};
 pub(crate) use text::{needs_quotes, push_csv_field, push_json_string};
 
@@ -28,5 +32,6 @@ pub(crate) mod oid {
     pub(crate) const TIMESTAMPTZ: u32 = 1184;
     pub(crate) const INTERVAL: u32 = 1186;
     pub(crate) const NUMERIC: u32 = 1700;
+    pub(crate) const UUID: u32 = 2950;
     pub(crate) const JSONB: u32 = 3802;
 }

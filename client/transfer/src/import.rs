@@ -1,6 +1,6 @@
 //! An import, whose steps are in `run`.
 //!
-//! 1. `table` looks up the destination and the types that the user has named.
+//! 1. `table` looks up the destination by its `name`, and the types that the user has named.
 //! 2. A scan of the files builds a `profile` of each field. From these, `infer` decides types and spellings, or refuses to guess.
 //! 3. The `plan` maps fields to columns, and `statements` has its SQL.
 //! 4. `load` reads the files again, has `convert` rewrite each value, and sends the rows by `copy`.
@@ -9,6 +9,7 @@ mod convert;
 mod copy;
 mod infer;
 mod load;
+mod name;
 mod plan;
 mod profile;
 mod run;
@@ -16,6 +17,7 @@ mod statements;
 mod table;
 
 use crate::{Result, Skipped};
+pub use name::TableName;
 pub(crate) use plan::distinct_name;
 pub use run::{Import, Imported, Phase, Preview, PreviewColumn, Progress};
 

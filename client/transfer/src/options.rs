@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, clap::Args, Deserialize, Serialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Options {
-    /// The table's exact name, without schema and quotes [default: from the file's name]
+    /// The table's exact name, or without --schema also schema.name as in SQL [default: from the file's name]
     #[arg(long, value_name = "NAME")]
     pub table: Option<String>,
     /// The table's schema [default: by the search path]

@@ -2,13 +2,14 @@
 //!
 //! The `file` of an `input` is decompressed, and decoded as `text`. `delimited`, `json`, `parquet` and `xlsx` each produce a `record` at a time.
 //! Those of CSV files and sheets pass through `grid`, which finds the table by the rules of `header`. A `pass` matches the fields of
-//! all files by name, and hands the rows to its caller. `archive` opens the ZIP file of a workbook.
+//! all files by name, adds the columns that their `folders` name, and hands the rows to its caller. `archive` opens the ZIP file of a workbook.
 //! A server reads workbooks and Parquet files in a `child` process.
 
 mod archive;
 mod child;
 mod delimited;
 mod file;
+mod folders;
 mod grid;
 mod header;
 mod input;

@@ -1,6 +1,7 @@
 //! Runs the query of an export.
 
 use super::parquet::ParquetWriter;
+use super::schema::Column;
 use super::{CsvWriter, Formulas, push_json_object};
 use crate::{Connection, Error, Result, ResultColumn, row_values};
 use bytes::BytesMut;
@@ -37,6 +38,8 @@ pub struct Exported {
     pub rows: u64,
     /// This many values got an apostrophe.
     pub guarded: u64,
+    /// These sentences name the columns that have lost their types.
+    pub notes: Vec<String>,
 }
 
 impl Export {
@@ -45,11 +48,12 @@ impl Export {
         connection.query(SETUP)?;
         let columns = self.describe(&mut connection)?;
         if self.format == ExportFormat::Parquet {
-            let mut writer = ParquetWriter::new(&columns, &type_names(&mut connection, &columns)?, out)?;
+            let columns = columns.iter().map(|column| Column::look_up(&mut connection, column));
+            let mut writer = ParquetWriter::new(columns.collect::<Result<_>>()?, out);
             let rows = self.execute(&mut connection, &mut |values| writer.push(values))?;
-            writer.finish()?;
+            let notes = writer.finish()?;
             out.flush()?;
-            return Ok(Exported { rows, guarded: 0 });
+            return Ok(Exported { rows, guarded: 0, notes });
         }
         let (mut csv, mut line) = (CsvWriter::new(self.formulas), String::new());
         if self.format == ExportFormat::Csv {
@@ -68,7 +72,7 @@ impl Export {
             Ok(out.write_all(line.as_bytes())?)
         })?;
         out.flush()?;
-        Ok(Exported { rows, guarded: csv.guarded })
+        Ok(Exported { rows, guarded: csv.guarded, notes: vec![] })
     }
 
     /// Prepares the statement. JSON and Parquet need distinct names, so a repeated one gets a number.
@@ -113,12 +117,4 @@ impl Export {
             }
         }
     }
-}
-
-fn type_names(connection: &mut Connection, columns: &[ResultColumn]) -> Result<Vec<String>> {
-    let calls = columns
-        .iter()
-        .map(|column| format!("pg_catalog.format_type({}, {})", column.type_oid, column.type_modifier));
-    let names = connection.query(&format!("SELECT {}", Vec::from_iter(calls).join(", ")))?;
-    Ok(names.values.into_iter().flatten().map(Option::unwrap_or_default).collect())
 }

@@ -2,6 +2,7 @@
 
 use crate::export::push_json_string;
 use crate::read::Kind;
+use crate::value::date::Epoch;
 use crate::value::{self, date, number};
 use crate::{DateOrder, Decimal, Error, Result};
 use serde_json::value::RawValue;
@@ -23,6 +24,7 @@ pub(super) enum Class {
     Uuid,
     Json,
     Array,
+    Bytes,
     /// The server gets the text as it is.
     Text,
 }
@@ -38,7 +40,7 @@ impl Class {
 
     /// Returns whether no value of the class is spelled like a missing one.
     pub(super) fn is_scalar(self) -> bool {
-        !matches!(self, Class::Json | Class::Array | Class::Text)
+        !matches!(self, Class::Json | Class::Array | Class::Bytes | Class::Text)
     }
 }
 
@@ -49,11 +51,13 @@ pub(super) struct Conversion {
     pub(super) order: DateOrder,
     /// A number in a column of dates is a spreadsheet's count of days.
     pub(super) reads_serials: bool,
+    /// The file's schema gives the values this class, if that is `Bytes` or `Uuid`.
+    pub(super) stored: Option<Class>,
 }
 
 impl Conversion {
     pub(super) fn new(class: Class) -> Conversion {
-        Conversion { class, mark: Decimal::Point, order: DateOrder::Ymd, reads_serials: false }
+        Conversion { class, mark: Decimal::Point, order: DateOrder::Ymd, reads_serials: false, stored: None }
     }
 
     /// Returns whether the text is a scalar that needs no rewriting and no escapes, and cannot change an inferred type.
@@ -72,17 +76,21 @@ impl Conversion {
             Class::Time => text.len() == 8 && date::parse_time(text).is_some_and(|time| time.zone.is_empty()),
             Class::Boolean => value::boolean(text).is_some(),
             Class::Uuid => value::is_uuid(text),
-            Class::Json | Class::Array | Class::Text => false,
+            Class::Json | Class::Array | Class::Bytes | Class::Text => false,
         }
     }
 
     /// Returns the server's input, or `None` for NULL.
     #[inline]
-    pub(super) fn apply<'t>(&self, kind: Kind, text: &'t str) -> Result<Option<Cow<'t, str>>> {
+    pub(super) fn apply<'t>(&self, kind: Kind, text: &'t str, epoch: Epoch) -> Result<Option<Cow<'t, str>>> {
         let trimmed = text.trim_ascii();
         Ok(Some(match (self.class, kind) {
             (_, Kind::Null) => return Ok(None),
-            (Class::Text, _) => text.into(),
+            (Class::Text, _) if self.stored == Some(Class::Bytes) => decode_bytes(text)?.into(),
+            (Class::Bytes, _) if self.stored == Some(Class::Uuid) => {
+                format!("\\x{}", text.replace('-', "")).into()
+            }
+            (Class::Text | Class::Bytes, _) => text.into(),
             (Class::Json, Kind::String) => {
                 let mut json = String::new();
                 push_json_string(text, &mut json);
@@ -92,10 +100,10 @@ impl Conversion {
                 return Ok(None);
             }
             (Class::Integer | Class::Number, _) => self.number(kind, trimmed)?.into(),
-            (Class::Date | Class::Timestamp | Class::Timestamptz, _) => self.date(trimmed)?,
+            (Class::Date | Class::Timestamp | Class::Timestamptz, _) => self.date(trimmed, epoch)?,
             (Class::Array, Kind::Json) => array_literal(text, MAX_DIMENSIONS)?.into(),
             (Class::Json | Class::Array, _) => text.into(),
-            // Parquet stores a UUID as bytes.
+            // Some programs write a UUID to Parquet as plain bytes.
             (Class::Uuid, _) => trimmed.trim_start_matches("\\x").into(),
             (Class::Time | Class::Boolean, _) => trimmed.into(),
         }))
@@ -123,12 +131,13 @@ impl Conversion {
         }
     }
 
-    fn date<'t>(&self, text: &'t str) -> Result<Cow<'t, str>> {
+    fn date<'t>(&self, text: &'t str, epoch: Epoch) -> Result<Cow<'t, str>> {
         if let Some(moment) = date::parse(text, self.order) {
             return Ok(moment.to_string().into());
         }
         if self.reads_serials
-            && let Some(moment) = text.replace(',', ".").parse().ok().and_then(date::format_serial)
+            && let Some(moment) =
+                text.replace(',', ".").parse().ok().and_then(|days| date::format_serial(days, epoch))
         {
             return Ok(moment.into());
         }
@@ -157,6 +166,14 @@ impl Conversion {
         }
         Ok(())
     }
+}
+
+/// Impala and old versions of Hive write their strings to Parquet as plain bytes.
+fn decode_bytes(text: &str) -> Result<String> {
+    let bytes = text.strip_prefix("\\x").and_then(value::from_hex);
+    bytes
+        .and_then(|bytes| String::from_utf8(bytes).ok())
+        .ok_or_else(|| Error::input("the bytes are not UTF-8 text: load them as bytea"))
 }
 
 fn array_literal(json: &str, dimensions: usize) -> Result<String> {

@@ -14,7 +14,9 @@ impl Column {
     #[inline]
     pub(super) fn value<'r>(&self, row: &'r Row<'_>) -> Result<Option<Cow<'r, str>>> {
         let (kind, text) = row.get(self.field);
-        self.conversion.apply(kind, text).map_err(|error| row.blame(error, Some(self.field)))
+        self.conversion
+            .apply(kind, text, row.findings.epoch)
+            .map_err(|error| row.blame(error, Some(self.field)))
     }
 }
 

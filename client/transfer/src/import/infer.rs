@@ -28,6 +28,14 @@ pub(super) fn sql_type(profile: &Profile, name: &str, notes: &mut Vec<String>) -
         .split(['_', ' '])
         .any(|word| ["date", "at", "timestamp", "datum"].contains(&word));
     Ok(match &profile.families[..] {
+        [(Family::Number, _)]
+            if is_number
+                && !profile.has_amounts
+                && let Some(place) = &profile.grouped =>
+        {
+            let hint = format!("Set --type to {name}=bigint or {name}=text.");
+            return Err(at(place, "the value could be one number or a list").settled_by("types", hint));
+        }
         [(Family::Number, tally)] if is_number && is_date_name && !profile.has_non_serial => {
             let hint = format!("Set --type to {name}=date, {name}=timestamp or {name}=numeric.");
             return Err(
@@ -135,7 +143,12 @@ pub(super) fn spellings(
 }
 
 /// Tells what the conversion drops or adds.
-fn note_changes(Column { name, conversion, .. }: &Column, profile: &Profile, notes: &mut Vec<String>) {
+fn note_changes(column: &Column, profile: &Profile, notes: &mut Vec<String>) {
+    let Column { name, conversion, is_inferred, .. } = column;
+    if let Some(place) = profile.grouped.as_ref().filter(|_| *is_inferred && conversion.class.is_number()) {
+        notes
+            .push(format!("In the column {name}, values such as {} are read as one number.", example(place)));
+    }
     if let Some(missing) = profile.missing.as_ref().filter(|_| conversion.class.is_scalar()) {
         notes.push(format!(
             "In the column {name}, values such as {} become NULL ({} in all).",

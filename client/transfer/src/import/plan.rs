@@ -103,7 +103,7 @@ impl Names<'_> {
             .find(|column| !is_repeated && column.name == field.name)
             .or_else(|| columns().find(|column| column.name == self.columns[at]));
         let found = found.or_else(|| {
-            if self.fields.iter().all(|field| field.name.is_empty()) {
+            if !field.is_folder && self.fields.iter().all(|field| field.name.is_empty() || field.is_folder) {
                 return columns().filter(|column| !column.is_generated).nth(at);
             }
             let mut similar = columns()
@@ -151,15 +151,28 @@ impl Plan {
         {
             let (field, profile, is_chosen) = (&names.fields[at], &profiles[at], chosen.is_some());
             let reads_serials = chosen.as_ref().is_some_and(|chosen| chosen.class.is_date());
+            let mut rest = profiles[at..].iter().zip(&names.fields[at..]);
             if field.name.is_empty()
                 && profile.is_empty()
-                && (has_header || profiles[at..].iter().all(Profile::is_empty))
+                && (has_header || rest.all(|(profile, field)| profile.is_empty() || field.is_folder))
             {
                 undecided.push(at);
                 continue;
             }
             let (name, known) = if table.exists && !options.collection {
-                let column = names.column_in(table, at)?;
+                let column = match names.column_in(table, at) {
+                    Ok(column)
+                        if !field.is_folder
+                            || !columns.iter().any(|known: &Column| known.name == column.name) =>
+                    {
+                        column
+                    }
+                    Err(error) if !field.is_folder => return Err(error),
+                    _ => {
+                        notes.push(format!("The column {} of the folders' names is left out.", field.name));
+                        continue;
+                    }
+                };
                 notes.extend(note_about(column));
                 if column.is_generated {
                     continue;
@@ -181,7 +194,12 @@ impl Plan {
             {
                 undecided.push(at);
             }
-            let conversion = Conversion { reads_serials, ..Conversion::new(class) };
+            let stored = match field.declared.as_deref() {
+                Some("bytea") => Some(Class::Bytes),
+                Some("uuid") => Some(Class::Uuid),
+                _ => None,
+            };
+            let conversion = Conversion { reads_serials, stored, ..Conversion::new(class) };
             columns.push(Column { field: at, name: name.clone(), type_name, is_inferred, conversion });
         }
         if columns.is_empty() {

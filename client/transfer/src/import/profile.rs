@@ -73,6 +73,10 @@ pub(super) struct Profile {
     /// This value has another currency than an earlier one.
     pub(super) other_currency: Option<Error>,
     pub(super) has_codes: bool,
+    /// This value, such as `101,102,103`, could also be a list or a telephone number.
+    pub(super) grouped: Option<Error>,
+    /// Some value is spelled as amounts are, and not as three digits in each group.
+    pub(super) has_amounts: bool,
     /// With this decimal mark, some number is no `bigint`.
     pub(super) exceeds_bigint: [bool; 2],
     pub(super) has_finite_number: bool,
@@ -161,6 +165,10 @@ impl Profile {
             let Some(spelling) = spellings[0].or(spellings[1]) else { return false };
             self.marks.observe([0, 1].map(|at| spellings[at].map(|_| &self.readings[at])), place);
             self.has_codes |= spelling.is_code;
+            if self.grouped.is_none() && number::has_many_groups(text) {
+                self.grouped = Some(place());
+            }
+            self.has_amounts = self.has_amounts || !number::has_equal_groups(text);
             if spelling.currency.is_some_and(|sign| *self.currency.get_or_insert(sign) != sign) {
                 self.other_currency.get_or_insert_with(place);
             }

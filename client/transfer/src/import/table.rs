@@ -1,6 +1,7 @@
 //! What the server's catalog says about the destination.
 
 use super::convert::Class;
+use super::name::TableName;
 use super::plan::MAX_NAME_BYTES;
 use crate::read::snake_case;
 use crate::{Cause, Connection, Error, Input, Mode, Options, Result};
@@ -55,6 +56,7 @@ fn class(output: &str, category: &str) -> Class {
         ("timestamptz_out", _) => Class::Timestamptz,
         ("uuid_out", _) => Class::Uuid,
         ("json_out" | "jsonb_out", _) => Class::Json,
+        ("byteaout", _) => Class::Bytes,
         ("array_out", _) => Class::Array,
         (_, "B") => Class::Boolean,
         (_, "D" | "T") => Class::Time,
@@ -80,25 +82,20 @@ pub(super) struct Table {
 
 impl Table {
     pub(super) fn look_up(connection: &mut Connection, inputs: &[Input], options: &Options) -> Result<Table> {
-        let name = table_name(inputs, options)?;
-        let path = Vec::from_iter(options.schema.iter().chain([&name]).map(|part| escape_identifier(part)))
-            .join(".");
-        let oid = format!("pg_catalog.to_regclass({})", escape_literal(&path));
-        let found = connection.query(&format!(
-            "SELECT nspname FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace WHERE c.oid = {oid}"
-        ))?;
-        let Some(schema) = found.scalar() else {
-            let current = connection.query("SELECT pg_catalog.current_schema()")?;
-            let missing =
-                || Error::input("the search path has no schema").settled_by("schema", "Set --schema.");
-            let schema = options.schema.as_deref().or(current.scalar()).ok_or_else(missing)?.to_owned();
-            return Ok(Table { schema, name, exists: false, columns: vec![] });
+        let table = table_name(connection, inputs, options)?;
+        let Some(schema) = table.schema_if_exists(connection)? else {
+            if options.mode != Mode::Create {
+                check_no_similar(connection, &table)?;
+            }
+            let schema = schema_of_new(connection, &table)?;
+            return Ok(Table { schema, name: table.name, exists: false, columns: vec![] });
         };
         if options.mode == Mode::Create {
             let hint = "Choose --append, --replace or --upsert, or another --table.";
-            return Err(Error::input(format!("the table {path} exists")).settled_by("mode", hint));
+            return Err(Error::input(format!("the table {} exists", table.quoted())).settled_by("mode", hint));
         }
-        Ok(Table { schema: schema.to_owned(), name, exists: true, columns: columns(connection, &oid)? })
+        let columns = columns(connection, &table.oid())?;
+        Ok(Table { schema, name: table.name, exists: true, columns })
     }
 
     /// Returns the quoted name of a relation in the table's schema.
@@ -107,17 +104,50 @@ impl Table {
     }
 }
 
-fn table_name(inputs: &[Input], options: &Options) -> Result<String> {
+fn table_name(connection: &mut Connection, inputs: &[Input], options: &Options) -> Result<TableName> {
     let name = match (&options.table, inputs) {
         (Some(name), _) => name.clone(),
         (None, [input]) => snake_case(&input.stem_and_extension().0),
         (None, _) => String::new(),
     };
-    if name.is_empty() || name.len() > MAX_NAME_BYTES {
+    let table = TableName::resolve(connection, options.schema.as_deref(), &name)?;
+    if table.name.is_empty() || table.name.len() > MAX_NAME_BYTES {
         let message = format!("the table needs a name of at most {MAX_NAME_BYTES} bytes");
         return Err(Error::input(message).settled_by("table", "Set --table."));
     }
-    Ok(name)
+    Ok(table)
+}
+
+/// Fails if the user has probably meant a table whose name has another case, or that is outside the search path.
+fn check_no_similar(connection: &mut Connection, table: &TableName) -> Result<()> {
+    let schemas = match &table.schema {
+        Some(schema) => format!("nspname = {}", escape_literal(schema)),
+        None => "nspname !~ '^pg_' AND nspname <> 'information_schema' AND pg_catalog.has_schema_privilege(n.oid, 'USAGE')".to_owned(),
+    };
+    let similar = connection.query(&format!(
+        "SELECT pg_catalog.format('%I.%I', nspname, relname)
+         FROM pg_catalog.pg_class JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace
+         WHERE relkind IN ('r', 'p') AND pg_catalog.lower(relname::text) = pg_catalog.lower({}) AND {schemas} ORDER BY 1 LIMIT 1",
+        escape_literal(&table.name)
+    ))?;
+    let Some(similar) = similar.scalar() else { return Ok(()) };
+    let hint = "Set --table to that name. To create a new table, leave out --append, --replace and --upsert.";
+    Err(Error::input(format!("the table {} does not exist, but {similar} does", table.quoted()))
+        .settled_by("table", hint))
+}
+
+fn schema_of_new(connection: &mut Connection, table: &TableName) -> Result<String> {
+    let wanted = table.schema.as_deref().map_or("pg_catalog.current_schema()".to_owned(), escape_literal);
+    let found =
+        connection.query(&format!("SELECT nspname FROM pg_catalog.pg_namespace WHERE nspname = {wanted}"))?;
+    found.scalar().map(str::to_owned).ok_or_else(|| match &table.schema {
+        Some(schema) => Error::input(format!("the schema {} does not exist", escape_identifier(schema)))
+            .settled_by(
+                "schema",
+                "Create it, or set --schema. With --schema, a dot in --table is part of the name.",
+            ),
+        None => Error::input("the search path has no schema").settled_by("schema", "Set --schema."),
+    })
 }
 
 fn columns(connection: &mut Connection, oid: &str) -> Result<Vec<TableColumn>> {

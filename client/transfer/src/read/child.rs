@@ -8,6 +8,7 @@
 use super::file::Key;
 use super::record::{Kind, MAX_ROW_BYTES, Record};
 use super::{Event, Findings, Input, Pass};
+use crate::value::date::Epoch;
 use crate::{Diagnostic, Error, Options, Result};
 use clap::Args;
 use serde::{Deserialize, Serialize};
@@ -51,6 +52,7 @@ enum Message {
         fields: Vec<(String, Option<String>)>,
         sheets: Vec<String>,
         notes: Vec<String>,
+        epoch: Epoch,
     },
     /// The cells have their lengths here, and their texts follow the line unescaped.
     Row {
@@ -150,8 +152,8 @@ pub(super) fn read(command: fn() -> io::Result<Command>, input: &Input, pass: &m
     let (mut answer, mut buffer, mut record) = (BufReader::new(decoder), vec![], Record::default());
     loop {
         match receive(&mut answer, &mut buffer).map_err(refusal)? {
-            Message::Findings { options, fields, sheets, notes } => {
-                (pass.findings.options, pass.findings.sheets) = (options, sheets);
+            Message::Findings { options, fields, sheets, notes, epoch } => {
+                (pass.findings.options, pass.findings.sheets, pass.findings.epoch) = (options, sheets, epoch);
                 notes.into_iter().for_each(|note| pass.note(note));
                 fields.into_iter().try_for_each(|(name, declared)| pass.add_field(&name, declared))?;
             }
@@ -234,6 +236,7 @@ fn send_findings(out: &mut impl Write, findings: &Findings) -> io::Result<()> {
         fields: findings.fields.iter().map(|field| (field.name.clone(), field.declared.clone())).collect(),
         sheets: findings.sheets.clone(),
         notes: findings.notes.clone(),
+        epoch: findings.epoch,
     };
     send(out, &message)
 }

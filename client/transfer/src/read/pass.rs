@@ -3,8 +3,9 @@
 use super::child::{self, Isolation};
 use super::record::{Kind, MAX_COLUMNS, Record, too_wide};
 use super::text::Text;
-use super::{Input, delimited, json, parquet, xlsx};
+use super::{Input, delimited, folders, json, parquet, xlsx};
 use crate::error::excerpt;
+use crate::value::date::Epoch;
 use crate::{Cause, Error, Format, Options, Result};
 use serde::Serialize;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -21,6 +22,8 @@ pub(crate) struct Field {
     pub(crate) declared: Option<String>,
     /// This many files have the field.
     pub(crate) files: usize,
+    /// The name of a folder has brought the field.
+    pub(crate) is_folder: bool,
 }
 
 /// A line that is not loaded.
@@ -51,12 +54,17 @@ pub(crate) struct Row<'r> {
     pub(crate) findings: &'r Findings,
     pub(super) record: &'r Record,
     positions: &'r [Option<usize>],
+    constants: &'r [(usize, String)],
 }
 
 impl Row<'_> {
     #[inline]
     pub(crate) fn get(&self, field: usize) -> (Kind, &str) {
-        self.positions.get(field).copied().flatten().map_or((Kind::Null, ""), |at| self.record.get(at))
+        if let Some(at) = self.positions.get(field).copied().flatten() {
+            return self.record.get(at);
+        }
+        let constant = self.constants.iter().find(|constant| constant.0 == field);
+        constant.map_or((Kind::Null, ""), |(_, text)| (Kind::Quoted, text.as_str()))
     }
 
     /// Returns about the size of the row as text.
@@ -98,6 +106,8 @@ pub(crate) struct Findings {
     pub(crate) notes: Vec<String>,
     /// Some file is a workbook, or has another delimiter than the comma.
     pub(crate) may_be_localized: bool,
+    /// The serial numbers of the last file count their days from here.
+    pub(crate) epoch: Epoch,
 }
 
 pub(crate) struct Pass<'p> {
@@ -113,6 +123,10 @@ pub(crate) struct Pass<'p> {
     file: &'p str,
     /// Each field has its position in the records of the current file here.
     positions: Vec<Option<usize>>,
+    /// The current file's folders name these columns, which become fields after those of the file itself.
+    folders: Vec<(String, Option<String>)>,
+    /// These fields have one value for the whole current file.
+    constants: Vec<(usize, String)>,
 }
 
 impl<'p> Pass<'p> {
@@ -135,11 +149,15 @@ impl<'p> Pass<'p> {
             input: 0,
             file: "",
             positions: vec![],
+            folders: vec![],
+            constants: vec![],
         };
         for (at, input) in inputs.iter().enumerate() {
             (pass.input, pass.file, pass.findings.options) = (at, &input.name, options.clone());
             pass.positions.fill(None);
-            let result = pass.read(input);
+            pass.constants.clear();
+            pass.findings.epoch = Epoch::default();
+            let result = pass.read(input).and_then(|()| pass.add_folders());
             let Options { sheet, delimiter, .. } = &pass.findings.options;
             pass.findings.may_be_localized |=
                 sheet.is_some() || !matches!(delimiter.as_deref(), None | Some(","));
@@ -153,6 +171,7 @@ impl<'p> Pass<'p> {
     }
 
     fn read(&mut self, input: &'p Input) -> Result<()> {
+        self.folders = folders::columns(&input.name)?;
         let known = self.options.format.or(input.binary_format(self.interrupt)?);
         self.findings.options.format = known;
         if let (Some(Format::Parquet | Format::Xlsx), Isolation::Parent(command)) = (known, input.isolation) {
@@ -191,14 +210,45 @@ impl<'p> Pass<'p> {
             }
             None if fields.len() >= MAX_COLUMNS => return Err(too_wide()),
             None => {
-                fields.push(Field { name: name.to_owned(), folded, declared, files: 1 });
+                fields.push(Field { name: name.to_owned(), folded, declared, files: 1, is_folder: false });
                 self.positions.push(position);
             }
         }
         Ok(())
     }
 
+    /// A column that the file has itself keeps the file's values.
+    fn add_folders(&mut self) -> Result<()> {
+        let is_json = matches!(self.findings.options.format, Some(Format::Json | Format::Jsonl));
+        for (name, value) in std::mem::take(&mut self.folders) {
+            if is_json && self.options.collection {
+                self.note(format!("The documents do not get the column {name} of the folders' names."));
+                continue;
+            }
+            let (fields, folded) = (&mut self.findings.fields, snake_case(&name));
+            let is_same =
+                |field: &Field| field.name == name || (!folded.is_empty() && field.folded == folded);
+            let at = match fields.iter().position(is_same) {
+                Some(at) if self.positions[at].is_some() => continue,
+                Some(at) => at,
+                None if fields.len() >= MAX_COLUMNS => return Err(too_wide()),
+                None => {
+                    fields.push(Field { name, folded, declared: None, files: 0, is_folder: true });
+                    self.positions.push(None);
+                    fields.len() - 1
+                }
+            };
+            fields[at].files += 1;
+            self.constants
+                .extend(value.filter(|text| !self.options.null.contains(text)).map(|text| (at, text)));
+        }
+        Ok(())
+    }
+
     pub(super) fn row(&mut self, record: &mut Record) -> Result<()> {
+        if !self.folders.is_empty() {
+            self.add_folders()?;
+        }
         for null in &self.options.null {
             let cells = record.cells.iter_mut().filter(|cell| record.text[cell.1.clone()] == **null);
             cells.for_each(|cell| cell.0 = Kind::Null);
@@ -209,6 +259,7 @@ impl<'p> Pass<'p> {
             findings: &self.findings,
             record,
             positions: &self.positions,
+            constants: &self.constants,
         };
         self.is_stopped = !(self.visit)(Event::Row(row))?;
         self.check_interrupt()

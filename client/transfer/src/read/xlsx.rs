@@ -27,6 +27,9 @@ pub(super) fn read(input: &Input, pass: &mut Pass<'_>) -> Result<()> {
     check_sizes(&mut file, input, pass)?;
     file.rewind()?;
     let mut workbook = Workbook::new(BufReader::new(file)).map_err(unreadable)?;
+    if workbook.has_1904_epoch() {
+        pass.findings.epoch = date::Epoch::Year1904;
+    }
     let sheet = choose_sheet(&mut workbook, pass)?;
     let mut cells = workbook.worksheet_cells_reader(&sheet).map_err(unreadable)?;
     pass.findings.options.sheet = Some(sheet);

@@ -4,6 +4,7 @@ use super::split_digits;
 use crate::DateOrder;
 use jiff::SignedDuration;
 use jiff::civil::Date;
+use serde::{Deserialize, Serialize};
 use std::fmt;
 
 pub(crate) const ORDERS: [DateOrder; 3] = [DateOrder::Dmy, DateOrder::Mdy, DateOrder::Ymd];
@@ -22,12 +23,22 @@ const MONTHS: [&str; 12] = [
     "december",
 ];
 const EPOCH: Date = Date::constant(1970, 1, 1);
-const DAY_MICROS: i64 = 86_400_000_000;
+pub(crate) const DAY_MICROS: i64 = 86_400_000_000;
 /// The calendar repeats after 400 years, which have this many days.
 const CYCLE_DAYS: i64 = 146_097;
 /// Spreadsheets give these numbers to 1970-01-01 and 10000-01-01.
 const EPOCH_SERIAL: f64 = 25_569.0;
 pub(crate) const MAX_SERIAL: f64 = 2_958_466.0;
+/// Counted from 1900, 1904-01-01 has this number.
+const SERIAL_OF_1904: f64 = 1462.0;
+
+/// A workbook counts its days from the start of one of these years.
+#[derive(Clone, Copy, Default, Deserialize, Serialize)]
+pub(crate) enum Epoch {
+    #[default]
+    Year1900,
+    Year1904,
+}
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Moment<'t> {
@@ -162,7 +173,11 @@ pub(crate) fn serial_micros(days: f64) -> i64 {
 }
 
 /// Spreadsheets count a 29 February 1900, so their numbers agree only from 61 on.
-pub(crate) fn format_serial(days: f64) -> Option<String> {
+pub(crate) fn format_serial(days: f64, epoch: Epoch) -> Option<String> {
+    let days = match epoch {
+        Epoch::Year1900 => days,
+        Epoch::Year1904 => days + SERIAL_OF_1904,
+    };
     (61.0..MAX_SERIAL).contains(&days).then(|| format_timestamp(serial_micros(days - EPOCH_SERIAL), ""))
 }
 

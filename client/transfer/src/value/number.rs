@@ -16,6 +16,21 @@ pub(crate) struct Spelling {
     pub(crate) currency: Option<char>,
 }
 
+/// Returns the groups of the text between separators of one kind.
+fn groups(text: &str) -> std::str::Split<'_, char> {
+    text.split([',', '.', ' '].into_iter().find(|mark| text.contains(*mark)).unwrap_or(','))
+}
+
+/// Returns whether the text is three or more groups of digits, and nothing else.
+pub(crate) fn has_many_groups(text: &str) -> bool {
+    groups(text).all(is_digits) && groups(text).count() > 2
+}
+
+/// Returns whether the text is groups of exactly three digits, and nothing else.
+pub(crate) fn has_equal_groups(text: &str) -> bool {
+    groups(text).all(|group| group.len() == 3 && is_digits(group))
+}
+
 /// Returns the number of decimals if the text is a number as SQL prints it, and its whole part fits `bigint`.
 #[inline]
 pub(crate) fn plain_scale(text: &str) -> Option<usize> {
