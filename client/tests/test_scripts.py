@@ -2,6 +2,7 @@
 
 import json
 import re
+from pathlib import Path
 
 from selection import short
 from support import BINARY, SAMPLES, Case
@@ -69,6 +70,7 @@ class Scripts(Case):
             (f"COPY missing FROM stdin;\n{harm}\\.\n\\echo on we go", 0, "on we go"),
             (f"CREATE TEMP TABLE t (n int); COPY t FROM stdin;\n{harm * 20000}\\.\n\\echo on we go", 0, "on we go"),
             (f"\\if false\n{harm}\\endif", 3, "s.sql:1: error: \\if is not supported"),
+            (f"\\e\n{harm}", 3, "only at a terminal"),
             (f"\\restrict a\n\\unrestrict b\n{harm}", 3, "restricted"),
             (f"\\c missing\n{harm}", 2, "does not exist"),
             (f"\\c 'dbname=postgres sslmode=disable'\n{harm}", 2, "only --url"),
@@ -76,6 +78,29 @@ class Scripts(Case):
         ]:
             self.assertIn(expected, self.cli("sql", "-f", self.write("s.sql", script), code=code))
         self.assertEqual(self.tables(), "")
+
+    def test_descriptions_are_those_of_psql(self) -> None:
+        self.cli("sql", "-v", "ON_ERROR_STOP=1", "-f", SAMPLES / "described.sql")
+
+        def lines(*shell: str | Path, script: str) -> list[str]:
+            return [line.rstrip() for line in self.program(*shell, stdin=script).splitlines()]
+
+        script = "\\d public.*\n\\sf twice(int)\n\\sf+ pass"
+        self.assertEqual(lines(BINARY, "sql", script=script), lines("psql", "-X", script=script))
+        # Our lists have no title and no count of their rows.
+        for script in ["\\dp pets", "\\dT", "\\dT integer", "\\di"]:
+            self.assertEqual(lines(BINARY, "sql", script=script)[:-1], lines("psql", "-X", script=script)[1:-2])
+        details = self.cli("sql", stdin="\\d+ visits\n\\d+ adults\n\\dT+ mood")
+        for expected in ["visits_other DEFAULT", "View definition:", "Options: security_invoker=true", "glad"]:
+            self.assertIn(expected, details)
+
+    def test_watch_repeats_until_its_count_or_an_error(self) -> None:
+        self.sql("CREATE SEQUENCE s MAXVALUE 5")
+        script = "SELECT nextval('s') AS n \\watch i=0.01 c=2\n\\echo again\n\\watch 0\n\\echo end"
+        printed = self.cli("sql", "--format=csv", stdin=script)
+        self.assertIn("n\n1\nn\n2\nagain\nn\n3\nn\n4\nn\n5\n", printed)
+        self.assertEqual((printed.count("reached maximum"), printed.count("end\n")), (1, 1))
+        self.assertIn("takes [i=]SECONDS", self.cli("sql", stdin="SELECT 1 \\watch -1", code=3))
 
     def test_formats_and_descriptions(self) -> None:
         self.sql("""CREATE TABLE "T" (id serial PRIMARY KEY, t text); INSERT INTO "T" VALUES (1, E'=\\x1b')""")
@@ -85,7 +110,7 @@ class Scripts(Case):
         self.assertIn(" id | 1\n t  | =\\u001b\n", self.cli("sql", "-c", "\\x", *query))
         for command, expected in [
             ("d", "T_id_seq"),
-            ('d public."T"', "T_pkey PRIMARY KEY (id)"),
+            ('d public."T"', '"T_pkey" PRIMARY KEY, btree (id)'),
             ("dt", " T "),
             ("di *pkey", "T_pkey"),
             ("df saga_ret*", "saga bigint, reason text"),

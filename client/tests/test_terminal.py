@@ -98,6 +98,31 @@ class Terminal(Case):
         self.assertIn('[{"count":0}]', self.press("SELECT count(*) FROM t;\r"))
         self.end(CTRL_D)
 
+    def test_the_text_editor_and_watch(self) -> None:
+        self.env["PSQL_EDITOR"] = "sh " + self.write("editor", 'grep -q one "$1" && sed -i s/one/two/ "$1"; true')
+        self.shell()
+        self.press("SELECT 1 AS one;\r")
+        self.assertIn('[{"two":1}]', self.press("\\e\r"))
+        self.assertNotIn("two", self.press("\\e\r"))
+        self.press("SELECT 2 AS one \\e\r")
+        self.press("\\watch 3600\r", '[{"two":2}]')
+        self.press(CTRL_C)
+        self.assertIn('[{"n":3}]', self.press("SELECT 3 AS n;\r"))
+        self.end(CTRL_D)
+
+    def test_only_long_or_wide_results_are_paged(self) -> None:
+        self.env["PSQL_PAGER"] = "head -3 | sed s/^/paged/"
+        self.start("sql")
+        self.press("")
+        self.assertNotIn("paged", self.press("CREATE TABLE t AS SELECT 0 AS n; TABLE t;\r"))
+        self.assertIn("paged \\u001b", self.press("SELECT chr(27) || repeat('x', 100);\r"))
+        # This pager ends before it has read everything.
+        shown = self.press("INSERT INTO t SELECT generate_series(1, 500) RETURNING n, repeat('x', 500);\r")
+        self.assertEqual((shown.count("paged"), "error" in shown, self.sql("SELECT count(*) FROM t")), (3, False, "501"))
+        self.press("\\pset pager off\r")
+        self.assertNotIn("paged", self.press("TABLE t;\r"))
+        self.end(CTRL_D)
+
     def test_a_password_is_asked_once_and_not_shown(self) -> None:
         del self.env["PGPASSWORD"]
         self.start("sql")

@@ -47,8 +47,17 @@ pub(crate) fn raise(signal: libc::c_int) {
 
 /// Returns the number of rows.
 pub(crate) fn height() -> usize {
+    size().0
+}
+
+/// Returns the number of columns.
+pub(crate) fn width() -> usize {
+    size().1
+}
+
+fn size() -> (usize, usize) {
     let mut size = libc::winsize { ws_row: 0, ws_col: 0, ws_xpixel: 0, ws_ypixel: 0 };
     // SAFETY: the request writes one `winsize`, or nothing.
     unsafe { libc::ioctl(libc::STDOUT_FILENO, libc::TIOCGWINSZ, &raw mut size) };
-    if size.ws_row == 0 { 24 } else { size.ws_row.into() }
+    if size.ws_row == 0 || size.ws_col == 0 { (24, 80) } else { (size.ws_row.into(), size.ws_col.into()) }
 }

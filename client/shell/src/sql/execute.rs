@@ -1,8 +1,9 @@
 //! Runs one query, prints its results, and carries the data of COPY.
 
+use super::pager::Pager;
 use super::session::Session;
 use super::source::Source;
-use crate::print::{Format, Output, Printer, count, report};
+use crate::print::{Format, Printer, count, printable, report};
 use postgres_protocol::message::backend::Message;
 use postgres_protocol::message::frontend;
 use std::fs::File;
@@ -26,7 +27,7 @@ pub(super) enum CopyFile {
 }
 
 struct Response {
-    out: Output,
+    out: Pager,
     printer: Option<Printer>,
     hides_tag: bool,
 }
@@ -37,7 +38,7 @@ impl Session<'_, '_> {
         self.connection.check_interrupt()?;
         self.connection.wire.queue_query(sql)?;
         let (start, mut result) = (Instant::now(), Ok(()));
-        let mut response = Response { out: Output::new(), printer: None, hides_tag: false };
+        let mut response = Response { out: self.pager(source), printer: None, hides_tag: false };
         loop {
             match self.connection.receive()? {
                 Message::ReadyForQuery(_) => break,
@@ -60,7 +61,7 @@ impl Session<'_, '_> {
                 return result;
             }
         }
-        response.out.flush()?;
+        self.close(response.out)?;
         if self.shows_timing {
             report(&format!("Time: {:.3} ms", start.elapsed().as_secs_f64() * 1000.0));
         }
@@ -106,9 +107,11 @@ impl Session<'_, '_> {
             response.hides_tag =
                 !["INSERT", "UPDATE", "DELETE", "MERGE"].iter().any(|word| tag.starts_with(word));
         }
+        if !std::mem::take(&mut response.hides_tag) && self.informs() {
+            text.extend([&*printable(tag), "\n"]);
+        }
         response.out.write_all(text.as_bytes())?;
-        response.out.flush()?;
-        if std::mem::take(&mut response.hides_tag) { Ok(()) } else { self.inform(tag) }
+        Ok(response.out.flush()?)
     }
 
     fn copy_in(&mut self, file: &mut CopyFile, source: &mut Source, is_binary: bool) -> Result<()> {

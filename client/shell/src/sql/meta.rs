@@ -1,9 +1,11 @@
-//! Backslash commands. None of them starts a program.
+//! Backslash commands.
 
+use super::edit::{edit_file, edit_text};
 use super::execute::CopyFile;
 use super::session::{Flow, Session, Stop};
 use super::source::Source;
 use super::split::Splitter;
+use super::watch::Watch;
 use crate::Exit;
 use crate::import::about;
 use crate::print::say;
@@ -16,9 +18,11 @@ use transfer::{Cause, Error, Result};
 
 const MAX_INCLUDE_DEPTH: usize = 32;
 
-pub(super) const HELP: &str = r"\d [PATTERN]                   list relations, or describe those that match
+pub(super) const HELP: &str = r"\d [PATTERN]                   list relations, or describe those that match; \d+ shows more
 \dt \dv \dm \di \ds [PATTERN]  list tables, views, materialized views, indexes, sequences
 \df \dn \du \dx \l [PATTERN]   list functions, schemas, roles, extensions, databases
+\dp \dT [PATTERN]              list privileges and policies, types
+\sf FUNCTION                   show a function's definition; \sf+ numbers its lines
 \c [DATABASE [ROLE]]           connect again; \conninfo shows the connection
 \i FILE                        run a script; \ir looks beside the current one
 \copy ...                      COPY from or to a file on this machine
@@ -26,6 +30,9 @@ pub(super) const HELP: &str = r"\d [PATTERN]                   list relations, o
 \timing [on|off]               show the time of each statement
 \set ON_ERROR_STOP [on|off]    end a script at its first error
 \g \p \r                       run, print or discard the unfinished statement
+\e [FILE]                      edit the unfinished or last statement, or a file, and run it
+\watch [SECONDS] [c=TIMES]     repeat the unfinished or last statement
+\pset pager [on|off]           show long results in a pager
 \echo TEXT                     print a line
 \encoding NAME                 set the client encoding
 \q                             quit";
@@ -37,6 +44,8 @@ enum Next {
     Send,
     Include(Source),
     Copy(String, CopyFile),
+    Edited(Vec<u8>),
+    Watch(Watch),
 }
 
 impl Session<'_, '_> {
@@ -45,6 +54,12 @@ impl Session<'_, '_> {
             Ok(Next::Quit) => Err(Stop::Quit),
             Ok(Next::Send) => self.run_statement(take(splitter), source),
             Ok(Next::Copy(sql, file)) => self.run_with(sql.as_bytes(), file, source),
+            Ok(Next::Watch(watch)) => self.watch(&watch, source),
+            Ok(Next::Edited(text)) => {
+                *splitter = Splitter::default();
+                source.insert(&text);
+                Ok(())
+            }
             Ok(Next::Include(mut script)) => {
                 self.include_depth += 1;
                 let flow = self.run_script(&mut script);
@@ -86,6 +101,24 @@ impl Session<'_, '_> {
                 }
                 return Ok(Next::Send);
             }
+            ("e" | "edit", file @ ([] | [_])) => return self.edit(file.first().copied(), splitter, source),
+            ("watch", arguments) => {
+                let watch = Watch::parse(arguments)?;
+                if !splitter.text.is_empty() {
+                    self.last_statement = take(splitter).text;
+                }
+                if self.last_statement.is_empty() {
+                    return Err(Error::input("\\watch needs a statement"));
+                }
+                return Ok(Next::Watch(watch));
+            }
+            ("sf" | "sf+", [_, ..]) => {
+                let definition = self.function_definition(rest)?;
+                self.page(&if name == "sf" { definition } else { numbered(&definition) }, source)?
+            }
+            ("pset", ["pager", value @ ..]) if value.len() <= 1 => {
+                self.has_pager = self.toggle("Pager usage", self.has_pager, value)?
+            }
             ("p" | "print", []) => say(String::from_utf8_lossy(&splitter.text).trim_end())?,
             ("r" | "reset", []) => *splitter = Splitter::default(),
             ("?", []) => say(HELP)?,
@@ -107,7 +140,7 @@ impl Session<'_, '_> {
             ("timing", value @ ([] | [_])) => {
                 self.shows_timing = self.toggle("Timing", self.shows_timing, value)?
             }
-            (_, [] | [_]) if self.describe(name.trim_end_matches('+'), rest)? => {}
+            (_, [] | [_]) if let Some(text) = self.describe(name, rest)? => self.page(&text, source)?,
             _ => {
                 return Err(Error::input(format!(
                     "\\{name} is not supported, or not with these arguments: \\? lists the commands"
@@ -115,6 +148,20 @@ impl Session<'_, '_> {
             }
         }
         Ok(Next::Nothing)
+    }
+
+    fn edit(&self, file: Option<&str>, splitter: &Splitter, source: &Source) -> Result<Next> {
+        if !source.is_terminal() {
+            return Err(Error::input("\\e works only at a terminal"));
+        }
+        let saved = match file {
+            Some(file) => edit_file(&expand(file)),
+            None if splitter.text.is_empty() => edit_text(&self.last_statement),
+            None => edit_text(&splitter.text),
+        };
+        // A Ctrl-C was meant for the editor.
+        self.connection.interrupt.store(false, std::sync::atomic::Ordering::Relaxed);
+        Ok(saved?.map_or(Next::Nothing, Next::Edited))
     }
 
     fn include(&self, path: &Path) -> Result<Next> {
@@ -153,6 +200,19 @@ impl Session<'_, '_> {
         let is_on = value.first().map_or(Ok(!was_on), |value| boolean(value))?;
         self.inform(&format!("{label} is {}.", if is_on { "on" } else { "off" })).map(|()| is_on)
     }
+}
+
+/// As in psql, the numbers begin with the body, so that they match those in error messages.
+fn numbered(definition: &str) -> String {
+    let mut number = 0;
+    let lines = definition.lines().map(|line| {
+        if number == 0 && !["AS ", "BEGIN ", "RETURN "].iter().any(|word| line.starts_with(word)) {
+            return format!("        {line}\n");
+        }
+        number += 1;
+        format!("{number:<7} {line}\n")
+    });
+    lines.collect()
 }
 
 fn boolean(value: &str) -> Result<bool> {

@@ -2,11 +2,12 @@
 
 use super::completion::complete;
 use super::execute::{CopyFile, describe_error};
+use super::pager::Pager;
 use super::source::{MAX_STATEMENT_BYTES, Source};
 use super::split::{Dialect, Piece, Splitter};
 use crate::print::{Format, Style, report, say};
 use crate::{Client, Command, Exit};
-use std::io::{self, IsTerminal};
+use std::io::{self, IsTerminal, Write};
 use std::mem::take;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering::Relaxed;
@@ -60,12 +61,13 @@ pub(super) struct Session<'s, 'c> {
     pub(super) style: Style,
     pub(super) is_quiet: bool,
     pub(super) shows_timing: bool,
+    pub(super) has_pager: bool,
     pub(super) stops_on_error: bool,
     /// `\restrict` has turned off all backslash commands until `\unrestrict` gives this key.
     pub(super) restrict_key: Option<String>,
     pub(super) include_depth: usize,
     pub(super) last_statement: Vec<u8>,
-    last_has_failed: bool,
+    pub(super) last_has_failed: bool,
 }
 
 impl Command for Sql {
@@ -131,6 +133,7 @@ impl<'s, 'c> Session<'s, 'c> {
             },
             is_quiet: arguments.quiet,
             shows_timing: false,
+            has_pager: !std::env::var("TERM").is_ok_and(|name| name == "dumb"),
             stops_on_error: false,
             restrict_key: None,
             include_depth: 0,
@@ -163,7 +166,29 @@ impl<'s, 'c> Session<'s, 'c> {
 
     /// Prints a line that is no result, unless the output is for a program.
     pub(super) fn inform(&self, text: &str) -> Result<()> {
-        if self.is_quiet || self.style.format != Format::Table { Ok(()) } else { Ok(say(text)?) }
+        if self.informs() { Ok(say(text)?) } else { Ok(()) }
+    }
+
+    pub(super) fn informs(&self) -> bool {
+        !self.is_quiet && self.style.format == Format::Table
+    }
+
+    pub(super) fn pager(&self, source: &Source) -> Pager {
+        Pager::new(self.has_pager && source.is_terminal() && self.style.format == Format::Table)
+    }
+
+    pub(super) fn close(&self, mut pager: Pager) -> Result<()> {
+        if pager.finish()? {
+            // A Ctrl-C was meant for the pager.
+            self.connection.interrupt.store(false, Relaxed);
+        }
+        Ok(())
+    }
+
+    pub(super) fn page(&self, text: &str, source: &Source) -> Result<()> {
+        let mut pager = self.pager(source);
+        pager.write_all(text.as_bytes())?;
+        self.close(pager)
     }
 
     fn interact(&mut self) -> Result<Exit> {

@@ -112,6 +112,13 @@ impl Source {
         }
     }
 
+    /// Makes the text the next lines of a terminal.
+    pub(super) fn insert(&mut self, text: &[u8]) {
+        if let Reader::Terminal(_, pending) = &mut self.reader {
+            *pending = text.trim_ascii_end().iter().chain(b"\n").chain(pending.iter()).copied().collect();
+        }
+    }
+
     /// Drops the rest of a paste.
     pub(super) fn discard_pending(&mut self) {
         if let Reader::Terminal(_, pending) = &mut self.reader {
