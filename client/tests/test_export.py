@@ -106,6 +106,12 @@ class Export(Case):
         for number, items in [("1e-19", "2"), ("1e20", "2"), ("1", "[2]")]:
             self.assertIn("cannot hold", self.cli("export", "t.parquet", "--query", query.format(number, items), code=1))
 
+    def test_a_late_quotient_has_more_decimals(self) -> None:
+        query = "VALUES (10 / 3::numeric, repeat('x', 9 << 20)), (1 / 3::numeric, '')"
+        self.cli("export", "t.parquet", "--query", query)
+        self.cli("import", "t.parquet", "--ignore=column2")
+        self.assertEqual(self.sql("SELECT count(*) FROM t WHERE column1 IN (10 / 3::numeric, 1 / 3::numeric)"), "2")
+
     def test_formulas_and_repeated_names(self) -> None:
         export = ["export", "-", "--query", 'SELECT \'=a\' AS "@", -1 AS "@";']
         self.assertIn("'@,'@\r\n'=a,-1\r\nNOTE: 3 values", self.cli(*export))

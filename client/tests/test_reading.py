@@ -159,6 +159,14 @@ class Reading(Case):
         self.assertIn("year of the folders' names is left out", self.cli("import", "*/*/part", "--table=u", "--append"))
         self.assertEqual(self.sql("TABLE u ORDER BY id"), "1|São/Paulo\n2|∅\n3|Rome")
 
+    def test_tables_with_a_log_are_refused(self) -> None:
+        for name, log in [("Delta", "_delta_log/0.json"), ("Hudi", ".hoodie/a"), ("Iceberg", "metadata/v1.metadata.json")]:
+            for file in (log, "data/year=2024/removed.parquet"):
+                (self.dir / name / file).parent.mkdir(parents=True)
+                self.write(f"{name}/{file}", (SAMPLES / "orders.parquet").read_bytes())
+            self.assertIn(f"a table of {name}", self.cli("import", f"{name}/**/*.parquet", "--table=t", code=1))
+        self.assertEqual(self.tables(), "")
+
     def test_rows_cross_the_borders_of_blocks(self) -> None:
         for start, row in [("a,n\r\n", '"é""\r\n",-1.5e+0\r\n'), ("", '{"a":"é\\"\\r\\n","n":-1.5e+0}\r\n')]:
             for offset in range(len(row.encode())):

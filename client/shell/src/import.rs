@@ -136,11 +136,36 @@ impl Import {
                 .collect::<Result<Vec<_>>>()?;
             paths.extend(paths.is_empty().then(|| given.clone()));
             for path in paths {
+                if let Some(format) = table_format(&path) {
+                    let mut error = about(
+                        &path,
+                        format!("the file belongs to a table of {format}, whose log is not read"),
+                    );
+                    error.hint = Some("Its files can hold deleted rows. Write the table's current rows to plain Parquet files in another folder.".to_owned());
+                    return Err(error);
+                }
                 inputs.push(open_file(&path).map_err(|error| about(&path, error))?);
             }
         }
         Ok(inputs)
     }
+}
+
+/// Returns the format of the table whose folder holds a file. Only the log of such a table says which files and rows still count.
+fn table_format(path: &Path) -> Option<&'static str> {
+    let has_snapshots = |folder: &Path| {
+        let mut files = std::fs::read_dir(folder.with_file_name("metadata")).into_iter().flatten().flatten();
+        files.any(|file| file.file_name().to_string_lossy().contains(".metadata.json"))
+    };
+    path.canonicalize().ok()?.ancestors().skip(1).find_map(|folder| {
+        if folder.join("_delta_log").is_dir() {
+            Some("Delta Lake")
+        } else if folder.join(".hoodie").is_dir() {
+            Some("Hudi")
+        } else {
+            (folder.ends_with("data") && has_snapshots(folder)).then_some("Iceberg")
+        }
+    })
 }
 
 fn open_file(path: &Path) -> io::Result<Input> {

@@ -20,6 +20,10 @@ pub(crate) const SCALE_KEY: &str = "phantomdb.scale";
 const MAX_DIGITS: usize = 38;
 /// While more rows may follow, a decimal gets this scale if its first values allow that. It is the default of Spark too.
 const SPARE_SCALE: usize = 18;
+/// A quotient near 1 has this scale, and a smaller one has more decimals.
+const QUOTIENT_SCALE: usize = 16;
+/// This scale holds the quotients down to about 1e-8.
+const SPARE_QUOTIENT_SCALE: usize = 24;
 
 pub(super) struct Column {
     pub(super) name: String,
@@ -136,8 +140,11 @@ fn decimal(texts: &StringArray, sample: Sample) -> std::result::Result<Field, &'
         return Err(unfit);
     }
     let min_scale = min_scale.min(scale);
-    if sample == Sample::Start && whole_digits + SPARE_SCALE < MAX_DIGITS {
-        scale = scale.max(SPARE_SCALE);
+    // A quotient with that many decimals is small, so it needs few digits before the point.
+    let has_quotients = scale >= QUOTIENT_SCALE && whole_digits + SPARE_QUOTIENT_SCALE + 4 <= MAX_DIGITS;
+    let spare_scale = if has_quotients { SPARE_QUOTIENT_SCALE } else { SPARE_SCALE };
+    if sample == Sample::Start && whole_digits + spare_scale < MAX_DIGITS {
+        scale = scale.max(spare_scale);
     }
     Ok(Field::new_list_field(DataType::Decimal128(MAX_DIGITS as u8, scale as i8), true)
         .with_metadata([(SCALE_KEY.to_owned(), min_scale.to_string())].into()))
