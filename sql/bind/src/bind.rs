@@ -115,6 +115,7 @@ pub use written::{Change, Definition, Written};
 use scope::{Clause, Level};
 use sql_catalog::catalog::{
     Bindings, CatalogSnapshot, Descriptor, FunctionArg, FunctionDescriptor, StoredQuery, TableDescriptor,
+    VirtualTable,
 };
 use sql_catalog::ir::{Bound, ColumnRef, Expr, ExprKind, FromIndex, Query, Target};
 use sql_state::info::SessionInfo;
@@ -622,6 +623,14 @@ pub fn resolve_column_type(cx: &mut BindContext<'_>, name: &ast::ObjectName) -> 
 /// Resolves a relation name. Fails with 42P01 at the name's position if there is no such relation.
 pub fn resolve_relation(cx: &mut BindContext<'_>, name: &ast::ObjectName) -> Result<Arc<Descriptor>> {
     Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, "").relation(name)
+}
+
+/// Returns the system catalog or system view that a relation name means, if it means one.
+pub fn resolve_system_catalog(
+    cx: &mut BindContext<'_>,
+    name: &ast::ObjectName,
+) -> Option<&'static VirtualTable> {
+    Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, "").system_catalog(name)
 }
 
 /// As `resolve_relation`, for the parts of a name.

@@ -99,7 +99,7 @@ impl Binder<'_> {
     }
 
     /// Whether an unqualified name means a user's relation, and not the system catalog or the `view` that serves it.
-    fn hides_catalog(&self, name: &str, view: Option<&Descriptor>) -> bool {
+    pub(super) fn hides_catalog(&self, name: &str, view: Option<&Descriptor>) -> bool {
         let bound = self.stored_relation_oid(name).filter(|oid| self.catalog.get(*oid).is_some());
         let found = bound.or_else(|| self.hiding(|schema| Some(self.catalog.relation(schema, name)?.oid())));
         found.is_some() && found != view.map(Descriptor::oid)

@@ -4,7 +4,7 @@ use super::Binder;
 use super::call::is_system;
 use super::coerce::vector_element;
 use super::names::Names;
-use sql_catalog::catalog::TypeDefinition;
+use sql_catalog::catalog::{TypeDefinition, VirtualTable, virtual_named_in};
 use sql_syntax::lexer::offset_of;
 use sql_syntax::rewrite::OF_COLUMN;
 use sql_types::registry::Registry;
@@ -126,14 +126,27 @@ impl Binder<'_> {
             let message = format!("improper %TYPE reference (too few dotted names): {name}");
             return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
         }
+        let missing = |relation: &str| {
+            let message = format!("column \"{name}\" of relation \"{relation}\" does not exist");
+            SqlError::new(SqlState::UNDEFINED_COLUMN, message)
+        };
+        if let Some(catalog) = self.system_catalog(&table) {
+            let column = catalog.columns_in(self.catalog_version()).iter().find(|it| it.name == name);
+            return column.map(|it| it.ty).ok_or_else(|| missing(catalog.name));
+        }
         let found = self.relation(&table)?;
         let shape = self.catalog.row_shape(sql_types::oid::derived::row_type(found.oid()));
         let field =
             shape.and_then(|shape| Some(shape.fields[shape.names.iter().position(|known| *known == name)?]));
-        field.map(|field| field.ty).ok_or_else(|| {
-            let message = format!("column \"{name}\" of relation \"{}\" does not exist", found.name());
-            SqlError::new(SqlState::UNDEFINED_COLUMN, message)
-        })
+        field.map(|field| field.ty).ok_or_else(|| missing(found.name()))
+    }
+
+    /// The system catalog or system view that a name means, unless a user's relation hides it.
+    pub(super) fn system_catalog(&self, name: &ObjectName) -> Option<&'static VirtualTable> {
+        let parts: Vec<&str> =
+            name.0.iter().filter_map(|part| Some(part.as_ident()?.value.as_str())).collect();
+        let table = virtual_named_in(self.catalog_version(), &parts)?;
+        (parts.len() > 1 || !self.hides_catalog(table.name, None)).then_some(table)
     }
 
     fn custom_type(&self, name: &ObjectName, modifiers: &[TypeModifier]) -> Result<TypeRef> {

@@ -4,8 +4,9 @@ use super::convert::with_names;
 use super::fragment::EvalMode;
 use super::{Env, Value};
 use crate::expr::EvalContext;
+use smol_str::SmolStr;
 use sql_bind::bind::{self, BindContext, ParamTypes, not_assigned};
-use sql_catalog::catalog::CatalogSnapshot;
+use sql_catalog::catalog::{CatalogSnapshot, VirtualColumn, virtual_tables_in};
 use sql_syntax::plpgsql::program::{Declared, FragmentId, Part, Slot, Target};
 use sql_types::oid::derived::row_type;
 use sql_types::types::array::MAX_ITEMS;
@@ -48,6 +49,15 @@ impl Typed {
     /// As `of`, for fields and elements, which are checked at every assignment.
     pub(super) fn of_part(catalog: &CatalogSnapshot, ty: TypeRef) -> Typed {
         if ty.oid < Oid::FIRST_USER { Typed::plain(ty) } else { Typed::of(catalog, ty) }
+    }
+
+    /// The rows of a system catalog are records with fixed fields, because the columns depend on the session's version.
+    fn catalog_row(columns: &[VirtualColumn]) -> Typed {
+        let field =
+            |(number, column): (i16, &VirtualColumn)| RowField { number, ty: column.ty, base: column.ty };
+        let names = columns.iter().map(|column| SmolStr::new_static(column.name)).collect();
+        let shape = RowShape { fields: (1..).zip(columns).map(field).collect(), names, slots: columns.len() };
+        Typed { is_record: false, ..Typed::record(Oid::RECORD, Some(Arc::new(shape))) }
     }
 
     /// A record that holds rows of a type.
@@ -123,7 +133,7 @@ impl Frame {
             named => match env.routine.declared[slot].get() {
                 Some(typed) => typed.clone(),
                 None => {
-                    let typed = Typed::of(env.call.catalog, with_binder(env, |cx| type_named(cx, named))?);
+                    let typed = with_binder(env, |cx| type_named(cx, named))?;
                     env.routine.declared[slot].get_or_init(|| typed).clone()
                 }
             },
@@ -271,23 +281,31 @@ impl Frame {
     }
 }
 
-/// The type that a declaration names.
 fn with_binder<T>(env: &Env<'_>, bind: impl FnOnce(&mut BindContext<'_>) -> T) -> T {
     let (catalog, session, mut params) = (env.call.catalog, env.call.session, ParamTypes::default());
     bind(&mut BindContext { catalog, search_path: &session.search_path, session, params: &mut params })
 }
 
-fn type_named(cx: &mut BindContext<'_>, declared: &Declared) -> Result<TypeRef> {
-    match declared {
-        Declared::Builtin(oid) => Ok(TypeRef::of(*oid)),
-        Declared::Cursor => Ok(TypeRef::of(Oid::REFCURSOR)),
-        Declared::Type(name) => bind::resolve_type(cx, name),
-        Declared::RowOf(table) => Ok(TypeRef::of(row_type(bind::resolve_relation(cx, table)?.oid()))),
-        Declared::LikeColumn(column) => bind::resolve_column_type(cx, column),
+/// The type that a declaration names.
+fn type_named(cx: &mut BindContext<'_>, declared: &Declared) -> Result<Typed> {
+    let version = cx.session.postgres_version();
+    let ty = match declared {
+        Declared::Builtin(oid) => TypeRef::of(*oid),
+        Declared::Cursor => TypeRef::of(Oid::REFCURSOR),
+        Declared::Type(name) => bind::resolve_type(cx, name)?,
+        Declared::RowOf(table) => match bind::resolve_system_catalog(cx, table) {
+            Some(catalog) => return Ok(Typed::catalog_row(catalog.columns_in(version))),
+            None => TypeRef::of(row_type(bind::resolve_relation(cx, table)?.oid())),
+        },
+        Declared::LikeColumn(column) => bind::resolve_column_type(cx, column)?,
         Declared::ArrayOf(_) | Declared::Like(..) | Declared::Given => {
-            Err(SqlError::internal("a declaration that names no type"))
+            return Err(SqlError::internal("a declaration that names no type"));
         }
-    }
+    };
+    Ok(match virtual_tables_in(version).iter().find(|catalog| catalog.row_type == ty.oid) {
+        Some(catalog) => Typed::catalog_row(catalog.columns_in(version)),
+        None => Typed::of(cx.catalog, ty),
+    })
 }
 
 /// The array type of a type, or the type itself if it is one.
