@@ -114,6 +114,7 @@ pub(crate) fn shown(config: &Config) -> Configured {
         ("max_connections", config.max_connections.to_string()),
         ("superuser_reserved_connections", config.reserved_connections.to_string()),
         ("authentication_timeout", format!("{}s", config.authentication_timeout.as_secs())),
+        ("data_directory", shown_path(Some(&config.data_dir))),
         ("ssl_ca_file", shown_path(config.tls_client_ca.as_deref())),
         ("unix_socket_directories", shown_path(config.socket_dir.as_deref())),
         ("hba_file", shown_path(config.hba_file.as_deref())),

@@ -28,7 +28,7 @@ pub use followers::Followers;
 pub use followers::{ClosedSnapshot, FollowerConnection};
 pub use placement::{contents_of, live_storage, placements};
 pub use plans::{Analysis, AnalysisKey, SharedPlans};
-pub use publisher::{ConnectionMode, PublisherConnection, PublisherConnector, TextRows};
+pub use publisher::{ConnectionMode, PasswordUse, PublisherConnection, PublisherConnector, TextRows};
 pub use sagas::{SagaMetrics, Sagas};
 pub use session_memory::{SessionMemory, SessionReservation};
 pub use split::{LoadSplit, NoSplit, split_by_sample};
@@ -257,6 +257,7 @@ impl SqlNode {
             exported: self.exported.clone(),
             jobs: self.jobs.clone(),
             stats: self.stats.clone(),
+            statistics: self.statistics.clone(),
             catalog: self.catalog.clone(),
             system: self.system.clone(),
             cluster: self.options.cluster.clone(),

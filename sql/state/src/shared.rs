@@ -59,6 +59,7 @@ pub use wait::WaitEvent;
 pub use xids::{RunningXid, XidListing, XidSnapshot, XidStatus, Xids};
 
 use sql_catalog::catalog::CatalogStore;
+use sql_catalog::statistics::StatisticsStore;
 use sql_types::Result;
 use std::sync::Arc;
 use txn::TxnDb;
@@ -70,6 +71,7 @@ pub struct NodeView {
     pub exported: ExportedSnapshots,
     pub jobs: Arc<Jobs>,
     pub stats: Arc<StatsCounters>,
+    pub statistics: Arc<StatisticsStore>,
     pub catalog: Arc<CatalogStore>,
     pub system: Arc<SystemSettings>,
     pub cluster: Arc<dyn Cluster>,
@@ -89,7 +91,16 @@ impl NodeView {
         self.peers.all().map_or_else(|| Ok(self.stats.clone()), |all| all.counters(part))
     }
 
+    /// The counters of the cluster's databases, as of any time from `start` on.
+    pub fn counters_since(&self, start: i64) -> Result<Arc<StatsCounters>> {
+        match self.peers.all() {
+            Some(all) => self.stats.gathered_since(start, || all.counters(stats::CountersPart::Databases)),
+            None => Ok(self.stats.clone()),
+        }
+    }
+
     pub fn reset_counters(&self, reset: stats::CountersReset) -> Result<()> {
+        self.stats.forget_gathered();
         match self.peers.all() {
             Some(all) => all.reset_counters(reset),
             None => {

@@ -15,7 +15,7 @@
 //! - `information_schema`: the views of the SQL standard.
 //! - `privilege`: who may do what; `updatable`: which changes a view takes; `deparse`, `expression` and `query`: definitions as SQL text.
 
-mod activity;
+pub(crate) mod activity;
 pub mod address;
 mod aggregate;
 mod attribute;
@@ -61,7 +61,7 @@ mod saga;
 mod sequence;
 mod settings;
 pub mod source;
-mod statistics;
+pub(crate) mod statistics;
 pub(crate) mod text_search;
 pub mod token_type;
 pub mod trigger;

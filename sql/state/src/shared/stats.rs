@@ -24,7 +24,8 @@ pub use statements::{StatementKey, Times};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 use sql_catalog::catalog::{CatalogStore, Descriptor};
-use sql_types::Oid;
+use sql_types::types::now;
+use sql_types::{Oid, Result};
 use std::sync::Arc;
 
 /// The statistics counters of a node.
@@ -34,6 +35,8 @@ pub struct StatsCounters {
     pub statements: Statements,
     databases: Mutex<FxHashMap<Oid, Arc<DatabaseCounters>>>,
     flushing: Mutex<()>,
+    /// The counters of all nodes that a function last asked for, and when it asked.
+    gathered: Mutex<Option<(i64, Arc<StatsCounters>)>>,
 }
 
 /// The counters that a view shows.
@@ -84,6 +87,26 @@ impl StatsCounters {
                     && [0, key.id].contains(&id)
             }),
         }
+    }
+
+    /// Returns the counters that were last gathered, if that began at or after `start`. Otherwise it calls `gather`.
+    pub(super) fn gathered_since(
+        &self,
+        start: i64,
+        gather: impl FnOnce() -> Result<Arc<StatsCounters>>,
+    ) -> Result<Arc<StatsCounters>> {
+        let asked = now();
+        let last = self.gathered.lock().clone();
+        if let Some((_, counters)) = last.filter(|(at, _)| (start..=asked).contains(at)) {
+            return Ok(counters);
+        }
+        let counters = gather()?;
+        *self.gathered.lock() = Some((asked, counters.clone()));
+        Ok(counters)
+    }
+
+    pub fn forget_gathered(&self) {
+        *self.gathered.lock() = None;
     }
 
     /// The counters of a database. Adding a database removes the counters of dropped ones.

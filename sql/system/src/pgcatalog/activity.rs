@@ -23,7 +23,7 @@ pub(super) fn wait_events() -> Vec<Row> {
 }
 
 /// All sessions that have published their identity, by process id.
-fn sessions(cx: &CatalogCx<'_>) -> Result<Vec<(i32, Activity)>> {
+pub(crate) fn sessions(cx: &CatalogCx<'_>) -> Result<Vec<(i32, Activity)>> {
     let mut sessions = cx.session.sessions.all_activity()?;
     sessions.retain(|(_, a)| a.database != Oid::NONE);
     sessions.sort_unstable_by_key(|(pid, _)| *pid);
@@ -46,9 +46,13 @@ fn query(text: &str) -> Datum {
 }
 
 pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
-    let time = |at: Option<i64>| at.map_or(Datum::Null, Datum::Timestamp);
+    Ok(sessions(cx)?.iter().map(|(pid, activity)| row(cx, *pid, activity)).collect())
+}
 
-    let address = |a: &Activity| match a.client.and_then(Peer::address) {
+/// Returns a session's row, without the values that the role may not see.
+pub(crate) fn row(cx: &CatalogCx<'_>, pid: i32, a: &Activity) -> Row {
+    let time = |at: Option<i64>| at.map_or(Datum::Null, Datum::Timestamp);
+    let address = match a.client.and_then(Peer::address) {
         Some(client) => {
             let text = client.ip().to_string();
             types::input(TypeRef::of(INET), &text, &cx.session.format).unwrap_or_else(|_| name(&text))
@@ -56,36 +60,33 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
         None => Datum::Null,
     };
     let port = |peer: Peer| Datum::Int4(peer.address().map_or(-1, |address| i32::from(address.port())));
-    let row = |(pid, a): (i32, Activity)| {
-        let seen = cx.session.viewer(cx.catalog).may_see(Source::Statements(a.role));
-        let hidden = |value: Datum| if seen { value } else { Datum::Null };
-        let wait = a.wait.map(WaitEvent::names);
-        vec![
-            Datum::Oid(a.database),
-            name(&*a.database_name),
-            Datum::Int4(pid),
-            Datum::Null,
-            Datum::Oid(a.role),
-            name(&*a.role_name),
-            name(&a.application_name),
-            hidden(address(&a)),
-            Datum::Null,
-            hidden(a.client.map_or(Datum::Null, port)),
-            hidden(Datum::Timestamp(a.backend_start)),
-            hidden(time(a.transaction_start)),
-            hidden(time(a.query_start)),
-            hidden(time(a.state_change)),
-            hidden(wait.map_or(Datum::Null, |(kind, _)| name(kind))),
-            hidden(wait.map_or(Datum::Null, |(_, event)| name(event))),
-            hidden(name(a.state.name())),
-            a.xid.map_or(Datum::Null, |xid| Datum::Oid(Oid(xid as u32))),
-            Datum::Null,
-            hidden(if a.query_id == 0 { Datum::Null } else { Datum::Int8(a.query_id) }),
-            if seen { query(&a.query) } else { name(REDACTED) },
-            hidden(name("client backend")),
-        ]
-    };
-    Ok(sessions(cx)?.into_iter().map(row).collect())
+    let seen = cx.session.viewer(cx.catalog).may_see(Source::Statements(a.role));
+    let hidden = |value: Datum| if seen { value } else { Datum::Null };
+    let wait = a.wait.map(WaitEvent::names);
+    vec![
+        Datum::Oid(a.database),
+        name(&*a.database_name),
+        Datum::Int4(pid),
+        Datum::Null,
+        Datum::Oid(a.role),
+        name(&*a.role_name),
+        name(&a.application_name),
+        hidden(address),
+        Datum::Null,
+        hidden(a.client.map_or(Datum::Null, port)),
+        hidden(Datum::Timestamp(a.backend_start)),
+        hidden(time(a.transaction_start)),
+        hidden(time(a.query_start)),
+        hidden(time(a.state_change)),
+        hidden(wait.map_or(Datum::Null, |(kind, _)| name(kind))),
+        hidden(wait.map_or(Datum::Null, |(_, event)| name(event))),
+        hidden(name(a.state.name())),
+        a.xid.map_or(Datum::Null, |xid| Datum::Oid(Oid(xid as u32))),
+        Datum::Null,
+        hidden(if a.query_id == 0 { Datum::Null } else { Datum::Int8(a.query_id) }),
+        if seen { query(&a.query) } else { name(REDACTED) },
+        hidden(name("client backend")),
+    ]
 }
 
 /// `pg_stat_pools`: the roles whose activity the session may see.

@@ -11,6 +11,7 @@ use sql_types::{Oid, Result};
 use std::collections::BTreeMap;
 use txn::{LockEntry, LockObject, LockedThing, TableMode};
 
+const PG_LOCKS: Oid = Oid(12073);
 const TRANSACTIONID: usize = 6;
 const VIRTUALTRANSACTION: usize = 10;
 const WAITSTART: usize = 15;
@@ -57,7 +58,7 @@ fn own_name(cx: &CatalogCx<'_>) -> Datum {
     Datum::text(format!("{}/{}", cx.session.pid, cx.session.locks.identity.number()))
 }
 
-/// The locks that a running transaction holds on itself.
+/// The locks that a running transaction holds on itself and on this view.
 fn own(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let pid = cx.session.pid;
     let name = own_name(cx);
@@ -71,7 +72,11 @@ fn own(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
         held(LockTag { kind: "transactionid", transaction, ..LockTag::default() }, Datum::Null)
     });
     let running = held(LockTag { kind: "virtualxid", ..LockTag::default() }, name.clone());
-    Ok(std::iter::once(running).chain(transaction).collect())
+    // Monitors rely on the lock that PostgreSQL takes for reading this view: check_postgres fails if no database has a lock.
+    let (database, relation) = (Datum::Oid(cx.session.database), Datum::Oid(PG_LOCKS));
+    let view = LockTag { kind: "relation", database, relation, ..LockTag::default() };
+    let reading = view.row(name.clone(), Some(pid), TableMode::AccessShare, true);
+    Ok([reading, running].into_iter().chain(transaction).collect())
 }
 
 /// `pg_prepared_xacts`.

@@ -151,6 +151,7 @@ const PG_CATALOG: &[(&str, VirtualSource)] = &[
     ("pg_stat_recovery_prefetch", VirtualSource::Empty),
     ("pg_stat_replication", VirtualSource::Shared(cluster::replication)),
     ("pg_stat_replication_slots", VirtualSource::Empty),
+    ("pg_stat_slru", VirtualSource::Empty),
     ("pg_stat_ssl", VirtualSource::Shared(activity::ssl)),
     ("pg_stat_subscription", VirtualSource::Empty),
     ("pg_stat_subscription_stats", VirtualSource::Empty),

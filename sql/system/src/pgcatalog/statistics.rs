@@ -5,7 +5,8 @@ use super::{CatalogCx, constraint, database, sequence};
 use sql_bind::bind::names;
 use sql_catalog::catalog::builtin::value::{name, oid, optional};
 use sql_catalog::catalog::builtin::{self, Row};
-use sql_catalog::catalog::{TableDescriptor, VirtualColumn, VirtualTable, virtual_tables};
+use sql_catalog::catalog::{Descriptor, TableDescriptor, VirtualColumn, VirtualTable, virtual_tables};
+use sql_state::shared::activity::Activity;
 use sql_state::shared::stats::{
     CountersPart, DatabaseCount, DatabaseCounters, RelationCount, RelationCounters, RelationKind,
     StatsCounters, micros_between,
@@ -45,6 +46,13 @@ impl<'c> Totals<'c> {
         Ok(Totals { cx, stats: stats.transpose()? })
     }
 
+    /// A function runs once for each row, so all its calls in a statement share the counters that were gathered from other nodes.
+    fn of_statement(cx: &'c CatalogCx<'c>) -> Result<Totals<'c>> {
+        let start = cx.session.statement_start.max(cx.session.transaction_start);
+        let stats = cx.session.node.as_ref().map(|node| node.counters_since(start));
+        Ok(Totals { cx, stats: stats.transpose()? })
+    }
+
     fn database(&self, database: Oid) -> Option<Arc<DatabaseCounters>> {
         Some(self.stats.as_ref()?.database(database, &self.cx.session.node.as_ref()?.catalog))
     }
@@ -63,7 +71,8 @@ fn counted(view: &VirtualTable, known: &[(&str, Datum)]) -> Row {
     view.columns.iter().map(value).collect()
 }
 
-fn nothing(ty: Oid) -> Datum {
+/// Returns the value of a column that is not counted.
+pub(crate) fn nothing(ty: Oid) -> Datum {
     match ty {
         Oid::INT8 => Datum::Int8(0),
         Oid::INT4 => Datum::Int4(0),
@@ -120,7 +129,7 @@ fn table_counts(table: &TableDescriptor, totals: &Totals<'_>) -> Option<Counts> 
         indexes.filter_map(|index| totals.relation(index.oid, RelationKind::Index)).collect();
     let own = |count| bigint(stats.get(count));
     let of_indexes = |count| bigint(indexes.iter().map(|index| index.get(count)).sum());
-    let stored = cx.statistics.and_then(|store| store.of(table)).map_or(0, |found| found.rows as i64);
+    let stored = cx.session.node.as_ref()?.statistics.of(table).map_or(0, |found| found.rows as i64);
     let maintenance = stats.maintenance();
     Some(vec![
         ("seq_scan", own(RelationCount::Scans)),
@@ -148,14 +157,19 @@ fn index_counts(index: Oid, totals: &Totals<'_>) -> Option<Counts> {
     Some(vec![("idx_scan", bigint(scans)), ("idx_tup_read", bigint(rows)), ("idx_tup_fetch", bigint(rows))])
 }
 
-/// `starts`: when the sessions of its clients began.
-fn database_counts(database: Oid, starts: &[i64], totals: &Totals<'_>) -> Option<Counts> {
+fn database_counts(database: Oid, sessions: &[(i32, Activity)], totals: &Totals<'_>) -> Option<Counts> {
     let stats = totals.database(database)?;
+    let here = sessions.iter().map(|(_, activity)| activity).filter(|activity| activity.database == database);
+    let starts =
+        here.clone().filter(|activity| activity.client.is_some()).map(|activity| activity.backend_start);
     let (rows, reset, now) = (stats.rows(), stats.reset_at(), now());
     let own = |count| bigint(stats.get(count));
     let millis = |micros: u64| Datum::Float8(micros as f64 / 1000.0);
-    let open: u64 = starts.iter().map(|start| micros_between(reset.unwrap_or(*start).max(*start), now)).sum();
+    let open: u64 = starts.map(|start| micros_between(reset.unwrap_or(start).max(start), now)).sum();
     Some(vec![
+        ("numbackends", Datum::Int4(i32::try_from(here.count()).unwrap_or(i32::MAX))),
+        // There are no pages, and so no checksums of pages.
+        ("checksum_failures", Datum::Null),
         ("xact_commit", own(DatabaseCount::Commits)),
         ("xact_rollback", own(DatabaseCount::Rollbacks)),
         ("tup_returned", bigint(rows.read)),
@@ -169,6 +183,30 @@ fn database_counts(database: Oid, starts: &[i64], totals: &Totals<'_>) -> Option
         ("sessions", own(DatabaseCount::Sessions)),
         ("stats_reset", time(reset)),
     ])
+}
+
+fn pick(counts: Option<Counts>, column: &str) -> Option<Datum> {
+    counts?.into_iter().find(|(name, _)| *name == column).map(|(_, value)| value)
+}
+
+/// Returns a column of `pg_stat_all_tables` or `pg_stat_all_indexes`, if it is counted for this relation.
+pub(crate) fn relation_column(cx: &CatalogCx<'_>, relation: Oid, column: &str) -> Result<Option<Datum>> {
+    let totals = Totals::of_statement(cx)?;
+    let counts = match cx.catalog.table(relation) {
+        Some(table) => table_counts(table, &totals),
+        None => index_counts(relation, &totals),
+    };
+    Ok(pick(counts, column))
+}
+
+/// Returns a column of `pg_stat_database`, if it is counted for this database.
+pub(crate) fn database_column(cx: &CatalogCx<'_>, database: Oid, column: &str) -> Result<Option<Datum>> {
+    if !cx.catalog.get(database).is_some_and(|found| matches!(&**found, Descriptor::Database(_))) {
+        return Ok(None);
+    }
+    let needs_sessions = matches!(column, "numbackends" | "session_time");
+    let sessions = if needs_sessions { cx.session.sessions.all_activity()? } else { vec![] };
+    Ok(pick(database_counts(database, &sessions, &Totals::of_statement(cx)?), column))
 }
 
 pub(super) fn of_indexes(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
@@ -212,17 +250,8 @@ pub(super) fn of_databases(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Ve
     let (sessions, totals) = (cx.session.sessions.all_activity()?, Totals::read(cx)?);
     let row = |database: Row| {
         let id = if let Datum::Oid(id) = database[0] { id } else { Oid::NONE };
-        let here = sessions.iter().map(|(_, activity)| activity).filter(|activity| activity.database == id);
-        let starts: Vec<i64> = here.clone().filter(|a| a.client.is_some()).map(|a| a.backend_start).collect();
-        let backends = Datum::Int4(i32::try_from(here.count()).unwrap_or(i32::MAX));
-        // No checksums of pages: there are none here.
-        let mut known = vec![
-            ("datid", database[0].clone()),
-            ("datname", database[1].clone()),
-            ("numbackends", backends),
-            ("checksum_failures", Datum::Null),
-        ];
-        known.extend(database_counts(id, &starts, &totals).into_iter().flatten());
+        let mut known = vec![("datid", database[0].clone()), ("datname", database[1].clone())];
+        known.extend(database_counts(id, &sessions, &totals).into_iter().flatten());
         counted(view, &known)
     };
     // What belongs to no database has a row of its own.
@@ -235,6 +264,6 @@ pub(super) fn of_databases(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Ve
 }
 
 /// The views of one row about the whole server.
-pub(super) fn of_server(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
+pub(crate) fn of_server(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     Ok(vec![counted(view, &[("stats_reset", Datum::Timestamp(cx.session.sessions.started()))])])
 }

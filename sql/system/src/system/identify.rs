@@ -3,13 +3,12 @@
 use sql_bind::bind::Names;
 use sql_catalog::catalog::TextSearchKind;
 use sql_catalog::catalog::builtin::value::optional;
-use sql_types::oid::derived;
 use sql_types::quote::quote_identifier;
 use sql_types::registry::{ProcKind, Registry};
 use sql_types::types::Datum;
 use sql_types::{Oid, Result, SqlError};
 
-use super::objects::{describe, part_of, statistics_name};
+use super::objects::{columns, describe, part_of, statistics_name};
 use super::{SystemContext, int4, oid};
 use crate::pgcatalog::cast::PG_CAST;
 use crate::pgcatalog::collation::PG_COLLATION;
@@ -68,10 +67,9 @@ fn whole(names: &Names<'_>, class: Oid, object: Oid, column: i32) -> Option<Iden
             let mut kind = described.strip_suffix(&names.relation_shown(object)?)?.trim_end().to_owned();
             let mut identity = names.relation_qualified(object)?;
             if column != 0 {
-                let mut columns = names.catalog.row_columns(derived::row_type(object))?.iter();
+                let (_, name) = columns(names, object).into_iter().find(|(number, _)| *number == column)?;
                 kind += " column";
-                identity +=
-                    &format!(".{}", quote_identifier(&columns.find(|c| i32::from(c.number) == column)?.name));
+                identity += &format!(".{}", quote_identifier(name));
             }
             new(&kind, names.schema(schema), Some(name), &identity)
         }
@@ -80,18 +78,7 @@ fn whole(names: &Names<'_>, class: Oid, object: Oid, column: i32) -> Option<Iden
             new(word, Some(&schema), Some(&name), &qualified_type(names, object))
         }
         PG_PROC => {
-            let (kind, schema, name, args) = match Registry::get().proc(object) {
-                Some(row) => (
-                    if row.kind == ProcKind::Aggregate { 'a' } else { 'f' },
-                    names.schema_of_proc(row)?,
-                    row.name,
-                    row.args.to_vec(),
-                ),
-                None => {
-                    let own = names.catalog.function(object)?;
-                    (own.kind(), names.schema(own.schema)?, &own.name[..], own.arg_types())
-                }
-            };
+            let (kind, schema, name, args) = routine(names, object)?;
             let kind = match kind {
                 'a' => "aggregate",
                 'p' => "procedure",
@@ -176,6 +163,16 @@ fn whole(names: &Names<'_>, class: Oid, object: Oid, column: i32) -> Option<Iden
         }
         _ => None,
     }
+}
+
+/// Returns a routine's `prokind`, its schema, its name and the types of its arguments.
+pub(super) fn routine<'n>(names: &'n Names<'_>, object: Oid) -> Option<(char, &'n str, &'n str, Vec<Oid>)> {
+    if let Some(row) = Registry::get().proc(object) {
+        let kind = if row.kind == ProcKind::Aggregate { 'a' } else { 'f' };
+        return Some((kind, names.schema_of_proc(row)?, row.name, row.args.to_vec()));
+    }
+    let own = names.catalog.function(object)?;
+    Some((own.kind(), names.schema(own.schema)?, &own.name, own.arg_types()))
 }
 
 fn part(names: &Names<'_>, class: Oid, object: Oid) -> Option<Identified> {

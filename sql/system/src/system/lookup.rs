@@ -1,9 +1,9 @@
 //! From a function's OID to the system function that computes it.
 
 use super::{
-    SetTable, SystemFn, SystemSetFn, Table, acl, backend, definitions, event_trigger, history, input, lock,
-    objects, partition, privileges, properties, saga, server, session, sets, size, standard, stats,
-    transaction, visibility,
+    SetTable, SystemFn, SystemSetFn, Table, acl, backend, backend_activity, counters, definitions,
+    event_trigger, history, index_maintenance, input, lock, object_address, objects, partition, privileges,
+    properties, saga, server, session, sets, size, standard, stats, transaction, visibility,
 };
 use rustc_hash::FxHashMap;
 use sql_functions::by_oid;
@@ -13,11 +13,15 @@ use std::sync::LazyLock;
 const FUNCTION_GROUPS: &[Table] = &[
     acl::TABLE,
     backend::TABLE,
+    backend_activity::TABLE,
+    counters::TABLE,
     definitions::TABLE,
     saga::TABLE,
     lock::TABLE,
+    object_address::TABLE,
     objects::TABLE,
     history::TABLE,
+    index_maintenance::TABLE,
     input::TABLE,
     partition::TABLE,
     privileges::TABLE,
@@ -30,8 +34,15 @@ const FUNCTION_GROUPS: &[Table] = &[
     visibility::TABLE,
 ];
 
-const SET_FUNCTION_GROUPS: &[SetTable] =
-    &[event_trigger::SETS, history::SETS, sets::SETS, transaction::SETS, stats::SETS];
+const SET_FUNCTION_GROUPS: &[SetTable] = &[
+    backend_activity::SETS,
+    counters::SETS,
+    event_trigger::SETS,
+    history::SETS,
+    sets::SETS,
+    transaction::SETS,
+    stats::SETS,
+];
 
 /// Functions that PostgreSQL defines in SQL.
 const BY_OID: &[&[(u32, SystemFn)]] = &[server::BY_OID, session::BY_OID, size::BY_OID, standard::BY_OID];

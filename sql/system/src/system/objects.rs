@@ -254,14 +254,19 @@ fn relation(names: &Names<'_>, relation: Oid) -> Option<String> {
 }
 
 fn column(names: &Names<'_>, table: Oid, number: i16) -> Option<String> {
-    let name = match virtual_table_by_oid(table) {
-        Some(table) => table.columns.iter().find(|c| c.number == number)?.name.to_owned(),
-        None => {
-            let columns = names.catalog.row_columns(derived::row_type(table))?;
-            columns.iter().find(|c| c.number == number && !c.dropped)?.name.clone()
-        }
-    };
+    let (_, name) = columns(names, table).into_iter().find(|(own, _)| *own == i32::from(number))?;
     Some(format!("column {} of {}", name, relation(names, table)?))
+}
+
+/// Returns the numbers and names of a relation's columns, without dropped ones.
+pub(super) fn columns<'n>(names: &'n Names<'_>, relation: Oid) -> Vec<(i32, &'n str)> {
+    match virtual_table_by_oid(relation) {
+        Some(table) => table.columns.iter().map(|c| (i32::from(c.number), c.name)).collect(),
+        None => {
+            let columns = names.catalog.row_columns(derived::row_type(relation)).unwrap_or_default();
+            columns.iter().filter(|c| !c.dropped).map(|c| (i32::from(c.number), c.name.as_str())).collect()
+        }
+    }
 }
 
 fn triggers(included: Option<&Datum>) -> Triggers {

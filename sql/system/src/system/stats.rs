@@ -11,8 +11,11 @@ use sql_types::{Oid, Result, SqlError, SqlState};
 use super::{SetTable, SystemContext, Table, is_true, oid, wrong};
 
 pub(super) const TABLE: Table = &[
-    // Every query reads the current counters, and nothing waits to be written to them.
-    ("pg_stat_clear_snapshot", |_, _| void()),
+    ("pg_stat_clear_snapshot", |cx, _| {
+        cx.session.node.iter().for_each(|node| node.stats.forget_gathered());
+        void()
+    }),
+    // Nothing waits to be written to the counters.
     ("pg_stat_force_next_flush", |_, _| void()),
     ("pg_stat_reset", reset_database),
     ("pg_stat_reset_single_table_counters", reset_relation),
