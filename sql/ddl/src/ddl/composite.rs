@@ -5,13 +5,14 @@ use super::dependency::Object;
 use super::names::{self, fold};
 use super::{alter, change, owner, rename, retype, temporary, typed};
 use sql_catalog::catalog::{
-    CatalogSnapshot, Column, CompositeDescriptor, Descriptor, TableDescriptor, has_key,
+    CatalogSnapshot, Column, CompositeDescriptor, Descriptor, TableDescriptor, has_key, virtual_tables_in,
 };
 use sql_plan::table::storable;
 use sql_runtime::access::ExecContext;
 use sql_syntax::ddl::AlterAction;
 use sql_types::oid::derived::row_type;
 use sql_types::types::{TypeRef, format_type};
+use sql_types::version::PostgresVersion;
 use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{ColumnDef, ColumnOption, ObjectName};
 
@@ -63,6 +64,15 @@ pub(super) fn reject_member(catalog: &CatalogSnapshot, name: &str, ty: TypeRef, 
             "a column without order in the rows that index \"{index}\" is sorted by"
         ))),
         _ => Ok(()),
+    }
+}
+
+/// As `reject_member`, for a table. Reports 0A000 for the row type of a system catalog, whose stored values could not be read.
+pub(super) fn reject_column(catalog: &CatalogSnapshot, name: &str, ty: TypeRef, of: Oid) -> Result<()> {
+    let base = catalog.base_type(ty).oid;
+    match virtual_tables_in(PostgresVersion::LATEST).iter().find(|it| it.row_type == base) {
+        Some(system) => Err(SqlError::not_built(format!("a column of the row type of {}", system.name))),
+        None => reject_member(catalog, name, ty, of),
     }
 }
 

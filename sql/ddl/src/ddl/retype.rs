@@ -236,7 +236,7 @@ fn convert(
     let at = position(table, name)?;
     let (from, to) =
         (table.columns[at].ty, binding::collated(cx, usable_type(cx, change.ty)?, change.collation)?);
-    composite::reject_member(catalog, name, to, sql_types::oid::derived::row_type(table.oid))?;
+    composite::reject_column(catalog, name, to, sql_types::oid::derived::row_type(table.oid))?;
     composite::reject_rewrite(catalog, table)?;
     reject_users(cx, table, at)?;
     exclusion::reject_rewrite(cx, table, at as i16 + 1, "type")?;

@@ -73,7 +73,7 @@ async fn hand_down(cx: &mut ExecContext<'_>, parent: Oid, column: &Column) -> Re
             continue;
         }
         let own_row = sql_types::oid::derived::row_type(child);
-        composite::reject_member(cx.txn.catalog().snapshot(), &column.name, column.ty, own_row)?;
+        composite::reject_column(cx.txn.catalog().snapshot(), &column.name, column.ty, own_row)?;
         push(&mut table, column.clone())?;
         fill(cx, table, vec![]).await?;
         open.extend(partition_tree::children(cx, child).into_iter().rev());

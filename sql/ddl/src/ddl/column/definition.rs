@@ -67,7 +67,7 @@ impl Definition {
     pub(in crate::ddl) fn declare(&mut self, column: Column, cx: &ExecContext<'_>) -> Result<i16> {
         reject_system_name(&column.name)?;
         let own_row = sql_types::oid::derived::row_type(self.table.oid);
-        composite::reject_member(cx.txn.catalog().snapshot(), &column.name, column.ty, own_row)?;
+        composite::reject_column(cx.txn.catalog().snapshot(), &column.name, column.ty, own_row)?;
         let number = match self.table.column_named(&column.name).map(|known| (known.number, known.inherited))
         {
             Some((number, true)) => {
