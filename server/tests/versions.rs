@@ -172,11 +172,9 @@ async fn copy_takes_defaults_and_skips_rows(client: &Client) {
 }
 
 async fn the_rest_is_refused(new: &Client) {
-    for sql in [
-        "select xmlserialize(document '<a/>' as text indent)",
-        "update log set a = 1 returning old.xmin",
-        "explain (analyze, serialize) select 1",
-    ] {
+    for sql in
+        ["select xmlserialize(document '<a/>' as text indent)", "update log set a = 1 returning old.xmin"]
+    {
         assert_eq!(outcome(new, sql).await, "0A000", "{sql}");
     }
 }
@@ -222,6 +220,32 @@ async fn login_triggers_run_first(server: &server::start::Server, admin: &Client
         );
         let error = tokio_postgres::connect(&target, tokio_postgres::NoTls).await.err();
         assert_eq!(error.as_ref().map(|error| error.code().unwrap().code()), refusal);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_first_table_chooses_the_stems_of_all_sessions() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = support::start(support::options(dir.path())).await;
+    let (old, new) = (support::connect(&server).await, support::connect(&server).await);
+    run(&new, "set phantom.postgres_version = 18").await;
+    let (clients, stem) = ([&old, &new], "select strip(to_tsvector('english', 'added'))");
+    assert_eq!(both(clients, stem).await, ["'ad'", "'add'"]);
+    for (first, second, expected) in [(&old, &new, "'ad'"), (&new, &old, "'add'")] {
+        run(first, "begin; create table first ()").await;
+        assert_eq!(outcome(second, "set lock_timeout = 1; create table early ()").await, "55P03");
+        run(first, "commit").await;
+        let note = "create table note (body text, words tsvector generated always as (to_tsvector('english', body)) stored);
+            create index on note using gin (to_tsvector('english', body)); drop table first";
+        run(second, note).await;
+        both(clients, "insert into note values ('added')").await;
+        assert_eq!(both(clients, stem).await, [expected; 2]);
+        for words in ["words", "to_tsvector('english', body)"] {
+            let search =
+                format!("select count(*) from note where {words} @@ to_tsquery('english', 'adding')");
+            assert_eq!(both(clients, &search).await, ["2"; 2]);
+        }
+        run(first, "drop table note").await;
     }
 }
 

@@ -3,8 +3,8 @@
 //! `run` executes the statement, with ANALYZE under an instrument. Then its plan becomes a tree (`plan::explain`): `row` and
 //! `nested` for the row executor and for changes, with `partition_tree` and `outer_columns`, `sql_batch::explain` for the
 //! rest; `query` picks one.
-//! `actual` and `sample` add what was measured, `follow` and `profile` the sections behind the tree. `text` and `document` print it.
-//! `creation`: statements that make a table of a query.
+//! `actual` and `sample` add what was measured, `follow`, `profile` and `volume` the sections behind the tree. `text` and `document`
+//! print it. `creation`: statements that make a table of a query.
 
 mod actual;
 mod creation;
@@ -20,6 +20,7 @@ mod row;
 mod run;
 mod sample;
 mod text;
+mod volume;
 
 pub(crate) use run::{ExplainState, captured, run};
 

@@ -117,7 +117,7 @@ impl Vector {
     /// Whether this collation of an argument changes the result. Vectorized patterns know only the letters of the database.
     pub(super) fn depends_on(&self, collation: Oid, catalog: &CatalogSnapshot) -> bool {
         let own = catalog.locale().collation().ctype;
-        catalog.collation(collation).is_some_and(|it| it.ctype != own)
+        catalog.collation(collation).is_some_and(|it| it.ctype != own || !it.deterministic)
             && sql_functions::regexp::takes_pattern(self.row)
     }
 

@@ -136,6 +136,8 @@ pub struct CatalogSnapshot {
     referenced_by: HashedMap<Oid, Vec<Oid>>,
     /// Table -> its partitions, or the tables that inherit from it, in creation (OID) order. No list is empty.
     children: HashedMap<Oid, Vec<Oid>>,
+    /// Each table with its `has_newer_stems`.
+    stems: OrderedSet<(bool, Oid)>,
     /// Table -> its shadow table.
     shadow_tables: HashedMap<Oid, Oid>,
     /// Pairs of a name and an object that has it, or has a constraint with it.

@@ -89,6 +89,7 @@ mod sequence;
 mod setting;
 mod statement;
 mod statistics;
+mod stemmers;
 mod storage_parameter;
 mod stored;
 mod subscription;

@@ -242,25 +242,31 @@ fn to_text(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
 }
 
 /// `string_to_array`: a null delimiter splits at every character.
-pub(super) fn from_text(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+pub(super) fn from_text(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let Datum::Text(value) = &args[0] else { return Ok(Datum::Null) };
     let null = match args.get(2) {
         None | Some(Datum::Null) => None,
         Some(null) => Some(text(null)?),
     };
+    let matcher = super::collation::Matcher::of_call(cx)?;
+    let is_null = |part: &str| match (null, &matcher) {
+        (Some(null), Some(matcher)) => matcher.are_equal(part, null),
+        _ => null == Some(part),
+    };
     match &args[1] {
-        _ if value.is_empty() => of_parts(std::iter::empty(), null),
-        Datum::Null => of_parts(value.split_inclusive(|_| true), null),
-        delimiter => match text(delimiter)? {
-            "" => of_parts(std::iter::once(value.as_str()), null),
-            delimiter => of_parts(value.split(delimiter), null),
+        _ if value.is_empty() => of_parts(std::iter::empty(), is_null),
+        Datum::Null => of_parts(value.split_inclusive(|_| true), is_null),
+        delimiter => match (text(delimiter)?, &matcher) {
+            ("", _) => of_parts(std::iter::once(value.as_str()), is_null),
+            (delimiter, Some(matcher)) => of_parts(matcher.split(value, delimiter)?.into_iter(), is_null),
+            (delimiter, None) => of_parts(value.split(delimiter), is_null),
         },
     }
 }
 
 /// The items may take many times the bytes of the text.
-fn of_parts<'t>(parts: impl Iterator<Item = &'t str>, null: Option<&str>) -> Result<Datum> {
-    let items = parts.map(|part| Ok(if null == Some(part) { Datum::Null } else { Datum::text(part) }));
+fn of_parts<'t>(parts: impl Iterator<Item = &'t str>, is_null: impl Fn(&str) -> bool) -> Result<Datum> {
+    let items = parts.map(|part| Ok(if is_null(part) { Datum::Null } else { Datum::text(part) }));
     Ok(Datum::array(Oid::TEXT, memory::collect(items)?))
 }
 

@@ -3,11 +3,14 @@
 //! A key is the collator's sort key, a zero byte, and the text itself: texts that the collation considers equal are ordered by
 //! their bytes, and the text can be recovered from its key. Under the other collations it is the text's bytes. A nondeterministic
 //! collation leaves the text out, and `citext` is put in lower case first, so that equal values have equal keys. Indexes store
-//! keys (`table::collated`), and another version of the collator or its data may make others. `nested` has the keys of values with texts inside.
+//! keys (`table::collated`), and another version of the collator or its data may make others. `nested` has the keys of values with texts inside,
+//! and `search` finds parts of texts under a nondeterministic collation.
 
 mod nested;
+mod search;
 
 pub(crate) use nested::{field_key, keyed as sort_key};
+pub(crate) use search::Matcher;
 
 use super::args::{array, bytes, oid, text};
 use super::citext::compare_folded;
@@ -200,6 +203,8 @@ pub(crate) const TABLE: Table = &[
     ("collated_initcap", |cx, args| {
         cased(&args[0], ctype(cx, &args[1])?, titlecase, Ctype::initcap).map(Datum::text)
     }),
+    ("collated_like", |cx, args| search::like(cx, args).map(Datum::Bool)),
+    ("collated_nlike", |cx, args| Ok(Datum::Bool(!search::like(cx, args)?))),
     ("collated_iclike", |cx, args| Ok(Datum::Bool(matches(args, ctype(cx, &args[2])?)?))),
     ("collated_icnlike", |cx, args| Ok(Datum::Bool(!matches(args, ctype(cx, &args[2])?)?))),
 ];

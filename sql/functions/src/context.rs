@@ -4,7 +4,7 @@ use super::random::Random;
 use sql_types::types::format::OutputFormat;
 use sql_types::types::locale::{Collation, Ctype};
 use sql_types::types::{Datum, Io, TypeLookup, TypeRef};
-use sql_types::version::Behavior;
+use sql_types::version::{Behavior, PostgresVersion};
 use sql_types::{Oid, Result};
 
 /// A scalar function. The caller returns NULL for a strict function with a NULL argument, so such a kernel never sees one.
@@ -38,6 +38,11 @@ pub trait Caller: TypeLookup {
 
     /// The database's `LC_CTYPE`. Text search and trigrams follow it, whatever the collation is.
     fn ctype(&self) -> Ctype;
+
+    /// The version whose stems the database has.
+    fn stemmers(&self) -> PostgresVersion {
+        PostgresVersion::default()
+    }
 
     /// The token types of a user-defined text search configuration, each with its dictionaries.
     fn text_search_mappings(&self, _configuration: Oid) -> Option<&[(i32, Vec<Oid>)]> {

@@ -36,10 +36,7 @@ fn like_bytes(value: &[u8], pattern: &[u8], width: fn(&[u8]) -> usize) -> Result
                     if v >= value.len() && retry.is_none_or(|(from, at)| at != p || from >= value.len()) {
                         return Ok(false);
                     }
-                    return Err(SqlError::new(
-                        SqlState::INVALID_ESCAPE_SEQUENCE,
-                        "LIKE pattern must not end with escape character",
-                    ));
+                    return Err(ends_in_escape());
                 };
                 if value.get(v) == Some(literal) {
                     v += 1;
@@ -70,6 +67,10 @@ fn like_bytes(value: &[u8], pattern: &[u8], width: fn(&[u8]) -> usize) -> Result
             _ => return Ok(false),
         }
     }
+}
+
+pub(super) fn ends_in_escape() -> SqlError {
+    SqlError::new(SqlState::INVALID_ESCAPE_SEQUENCE, "LIKE pattern must not end with escape character")
 }
 
 /// Bytes of the UTF-8 character at the start; 1 for a byte that starts none.

@@ -10,6 +10,7 @@ mod unicode;
 pub(super) use quote::{quote_literal_any, quote_nullable_any};
 
 use super::args::{self, bytes, int4, int8, integer_range, invalid, text};
+use super::collation::Matcher;
 use super::{KernelContext, Table};
 use bytes::Bytes;
 use sql_types::memory::{reserve, reserve_text};
@@ -118,10 +119,13 @@ fn overlay(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     Ok(Datum::text(out))
 }
 
-pub(super) fn position(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+pub(super) fn position(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let (value, wanted) = (text(&args[0])?, text(&args[1])?);
-    let at = value.find(wanted).map_or(0, |at| value[..at].chars().count() as i32 + 1);
-    Ok(Datum::Int4(at))
+    let at = match Matcher::of_call(cx)? {
+        Some(matcher) if !wanted.is_empty() => matcher.find(value, 0, wanted)?.map(|found| found.start),
+        _ => value.find(wanted),
+    };
+    Ok(Datum::Int4(at.map_or(0, |at| value[..at].chars().count() as i32 + 1)))
 }
 
 fn initcap(value: &str) -> Datum {
@@ -172,12 +176,17 @@ fn trim(args: &[Datum], left: bool, right: bool) -> Result<Datum> {
     Ok(Datum::text(rest))
 }
 
-fn replace(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+fn replace(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let (value, from) = (text(&args[0])?, text(&args[1])?);
     if from.is_empty() {
         return Ok(args[0].clone());
     }
     let to = text(&args[2])?;
+    if let Some(matcher) = Matcher::of_call(cx)? {
+        let parts = matcher.split(value, from)?;
+        let _memory = reserve_text(value.len() + parts.len() * to.len())?;
+        return Ok(Datum::text(parts.join(to)));
+    }
     let growth =
         if to.len() > from.len() { value.matches(from).count() * (to.len() - from.len()) } else { 0 };
     let _memory = reserve_text(value.len() + growth)?;
@@ -197,7 +206,7 @@ pub(super) fn translate(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> 
     Ok(Datum::text(out))
 }
 
-fn split_part(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+fn split_part(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let (value, delimiter, field) = (text(&args[0])?, text(&args[1])?, int4(&args[2])?);
     if field == 0 {
         return Err(invalid("field position must not be zero"));
@@ -205,9 +214,16 @@ fn split_part(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     if delimiter.is_empty() {
         return Ok(Datum::text(if matches!(field, 1 | -1) { value } else { "" }));
     }
-    let at =
-        if field > 0 { field as i64 - 1 } else { value.split(delimiter).count() as i64 + i64::from(field) };
-    Ok(Datum::text(usize::try_from(at).ok().and_then(|at| value.split(delimiter).nth(at)).unwrap_or("")))
+    Ok(Datum::text(match Matcher::of_call(cx)? {
+        Some(matcher) => nth_part(matcher.split(value, delimiter)?.iter().copied(), field),
+        None => nth_part(value.split(delimiter), field),
+    }))
+}
+
+/// A negative `field` counts from the end.
+fn nth_part<'t>(mut parts: impl Iterator<Item = &'t str> + Clone, field: i32) -> &'t str {
+    let at = if field > 0 { i64::from(field) - 1 } else { parts.clone().count() as i64 + i64::from(field) };
+    usize::try_from(at).ok().and_then(|at| parts.nth(at)).unwrap_or("")
 }
 
 /// The first n characters; all but the last -n for a negative n.

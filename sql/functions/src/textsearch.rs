@@ -32,6 +32,7 @@ use sql_types::types::textsearch::vector::MAX_WORD_LENGTH;
 use sql_types::types::textsearch::vector::{LAST_POSITION, weight_of};
 use sql_types::types::textsearch::{Lexeme, Position, Query, Vector};
 use sql_types::types::{Datum, TypeRef, order};
+use sql_types::version::PostgresVersion;
 use sql_types::{Oid, Result, SqlError, SqlState, interrupt, memory};
 use std::cell::Cell;
 
@@ -42,6 +43,7 @@ pub(super) struct Config {
     /// Those of a user-defined configuration, which has no language.
     mappings: Option<Mappings>,
     ctype: Ctype,
+    stemmers: PostgresVersion,
     /// How many words were too long, since `report_long_words` last told the client.
     long_words: Cell<usize>,
 }
@@ -55,18 +57,19 @@ impl Config {
                 language: None,
                 mappings,
                 ctype: cx.caller.ctype(),
+                stemmers: cx.caller.stemmers(),
                 long_words: Cell::new(0),
             });
         }
         let name = cx.io().to_text(Oid::REGCONFIG, &given).unwrap_or_default();
         let name = name.strip_prefix("pg_catalog.").unwrap_or(&name);
-        Config::named(name, cx.caller.ctype())
+        Config::named(name, cx.caller.ctype(), cx.caller.stemmers())
             .ok_or_else(|| SqlError::not_built(format!("text search configuration \"{name}\"")))
     }
 
-    fn named(name: &str, ctype: Ctype) -> Option<Config> {
+    fn named(name: &str, ctype: Ctype, stemmers: PostgresVersion) -> Option<Config> {
         let language = if name == "simple" { None } else { Some(stem::Language::named(name)?) };
-        Some(Config { language, mappings: None, ctype, long_words: Cell::new(0) })
+        Some(Config { language, mappings: None, ctype, stemmers, long_words: Cell::new(0) })
     }
 
     /// The tokens of a text that take a position.
@@ -95,7 +98,7 @@ impl Config {
         }
         let lower = self.ctype.lowercase(token.text);
         match (self.language, token.class.is_word()) {
-            (Some(language), true) => language.for_word(&lower).stem(&lower),
+            (Some(language), true) => language.for_word(&lower).stem(&lower, self.stemmers),
             _ => Some(lower),
         }
     }
@@ -529,18 +532,27 @@ mod tests {
     fn reads_documents_as_postgres() {
         for (config, text, expected) in [
             (
-                Config::named("english", Ctype::Ascii).unwrap(),
+                Config::named("english", Ctype::Ascii, PostgresVersion::V15).unwrap(),
                 "The quick brown foxes jumped over the lazy dogs; e-mail me at joe.doe@example.com",
                 "'brown':3 'dog':9 'e':11 'e-mail':10 'fox':4 'joe.doe@example.com':15 'jump':5 'lazi':8 'mail':12 'quick':2",
             ),
-            (Config::named("simple", Ctype::Ascii).unwrap(), "a a b the", "'a':1,2 'b':3 'the':4"),
+            (
+                Config::named("simple", Ctype::Ascii, PostgresVersion::V15).unwrap(),
+                "a a b the",
+                "'a':1,2 'b':3 'the':4",
+            ),
         ] {
             assert_eq!(vector_of(&config, text).unwrap().to_string(), expected);
         }
-        let phrase =
-            joined(&Config::named("english", Ctype::Ascii).unwrap(), "the fat a cats", false, 0, true)
-                .unwrap()
-                .unwrap();
+        let phrase = joined(
+            &Config::named("english", Ctype::Ascii, PostgresVersion::V15).unwrap(),
+            "the fat a cats",
+            false,
+            0,
+            true,
+        )
+        .unwrap()
+        .unwrap();
         assert_eq!(phrase.to_string(), "'fat' <2> 'cat'");
         assert!(parse("fat &", &mut as_written).is_err());
     }

@@ -25,6 +25,8 @@ static SHARDS: [Shard; SHARD_COUNT] =
 thread_local! {
     /// The thread allocates this many bytes before its next sample.
     static COUNTDOWN: Cell<usize> = const { Cell::new(0) };
+    /// The intervals that the thread has begun.
+    static INTERVALS: Cell<usize> = const { Cell::new(0) };
     /// While a thread has locked a shard, it takes no sample and frees no sampled block.
     static HOLDS_SHARD: Cell<bool> = const { Cell::new(false) };
 }
@@ -74,6 +76,14 @@ pub(crate) fn census(min: usize) -> (usize, Vec<Arc<Account>>) {
     (bytes, accounts)
 }
 
+/// Returns the result of some work, and the bytes that it has allocated on this thread, freed ones included.
+pub fn count_allocated<T>(work: impl FnOnce() -> T) -> (T, usize) {
+    let total = || INTERVALS.get().wrapping_mul(INTERVAL).wrapping_sub(COUNTDOWN.get());
+    let before = total();
+    let result = work();
+    (result, total().wrapping_sub(before))
+}
+
 /// Counts an allocation, unless a sample is due.
 #[inline]
 fn count_down(size: usize) -> bool {
@@ -85,6 +95,7 @@ fn due_sample(size: usize) -> Option<(Arc<Account>, u32)> {
     let beyond = size - COUNTDOWN.get();
     let weight = beyond.div_ceil(INTERVAL);
     COUNTDOWN.set(weight * INTERVAL - beyond);
+    INTERVALS.set(INTERVALS.get().wrapping_add(weight));
     if HOLDS_SHARD.get() { None } else { current().zip(u32::try_from(weight).ok()) }
 }
 
@@ -225,6 +236,13 @@ mod tests {
         let work = pin!(Charged::new(statement, async { black_box(work()) }));
         let Poll::Ready(result) = work.poll(&mut Context::from_waker(Waker::noop())) else { unreachable!() };
         result
+    }
+
+    #[test]
+    fn allocated_bytes_are_counted_across_samples() {
+        let sizes = [100, 3 * INTERVAL, 5000, INTERVAL];
+        let allocate = || sizes.into_iter().for_each(|size| drop(black_box(Vec::<u8>::with_capacity(size))));
+        assert_eq!(count_allocated(allocate).1, sizes.into_iter().sum::<usize>());
     }
 
     fn assert_holds(account: &Account, bytes: usize) {

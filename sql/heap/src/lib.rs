@@ -14,4 +14,5 @@ mod limit;
 mod thread_cache;
 
 pub use account::{Account, Charged, Statement, Supervisor, current, is_cancelled, supervise};
+pub use allocator::count_allocated;
 pub use limit::{LARGE, Limit, Reservation, enforce, reserve, trim_thread};

@@ -59,6 +59,10 @@ impl Section {
         Section { name, lines: vec![format!("{name}: {millis:.3} ms")], value: Value::number(millis, 3) }
     }
 
+    pub(super) fn object(name: &'static str, lines: Vec<String>, fields: Vec<(&str, Value)>) -> Section {
+        Section { name, lines, value: Value::object(fields) }
+    }
+
     pub(super) fn push(&mut self, fields: Vec<(&str, Value)>) {
         if let Value::List(items) = &mut self.value {
             items.push(Value::object(fields));

@@ -1,6 +1,7 @@
 //! Executes EXPLAIN: runs the plan when it is to be analyzed, makes the tree, prints.
 
 use super::document::{self, Section};
+use super::volume::{self, Serializer};
 use super::{
     Explaining, actual, creation, follow, output, partition_tree, profile, query, row as point, text,
 };
@@ -12,7 +13,7 @@ use sql_plan::plan::advice::hypothetical;
 use sql_plan::plan::explain::{ExplainPlan, Node, Options};
 use sql_plan::plan::{PartsPlan, Plan, PlanContext, PlanKind, begins_in_batch};
 use sql_runtime::access::instrument::Instrument;
-use sql_runtime::access::{Discard, ExecContext, Progress, RowSink, is_for_follower};
+use sql_runtime::access::{ExecContext, Progress, RowSink, is_for_follower};
 use sql_syntax::{ExplainFormat, Statement};
 use sql_system::pgcatalog::query_expression;
 use sql_types::types::Datum;
@@ -102,7 +103,7 @@ async fn planned(
     }
     let planning =
         explain.options.summary.then(|| Section::time("Planning Time", explain.planning + begun.elapsed()));
-    Ok((root, planning.into_iter().collect()))
+    Ok((root, volume::planning(explain).into_iter().chain(planning).collect()))
 }
 
 /// What is analyzed runs on this node.
@@ -114,15 +115,18 @@ async fn analyzed(
     let (options, info) = (&explain.options, cx.info.clone());
     let profiling =
         (options.functions || options.trace).then(|| info.objects.profiler.start(info.role, options.trace));
-    let (instrument, taken) = measure(explain, params, cx).await?;
+    let mut serializer = Serializer::new(explain, &info);
+    let (instrument, taken) = measure(explain, params, cx, &mut serializer).await?;
     let profile = profiling.map(|profiling| profiling.finish()).unwrap_or_default();
     let root = tree(&Explaining { of: explain, instrument: Some(&instrument) }, params, cx).await?;
     let mut sections = vec![follow::section(&explain.follow, params, cx).await?];
     let (call, planning) = (cx.call(), query_planning(&instrument));
     sections.extend(options.functions.then(|| profile::functions(&profile, options, &call)));
     sections.push(profile::trace(&profile, &call));
+    sections.extend(volume::planning(explain));
     sections.extend(options.summary.then(|| Section::time("Planning Time", explain.planning + planning)));
     sections.push(profile::triggers(&instrument.triggers, options, &call));
+    sections.extend(serializer.section());
     sections.extend(options.summary.then(|| Section::time("Execution Time", taken.saturating_sub(planning))));
     Ok((root, sections))
 }
@@ -132,12 +136,13 @@ async fn measure(
     explain: &ExplainPlan,
     params: &[Datum],
     cx: &mut ExecContext<'_>,
+    sink: &mut dyn RowSink,
 ) -> Result<(Box<Instrument>, Duration)> {
     let mut instrument = Instrument::at_depth(cx.depth);
     (instrument.sample, instrument.plans_itself) = (explain.options.sample, explain.creation.is_some());
     let (outer, begun) = (cx.txn.instrument.replace(instrument), Instant::now());
     let plan = explain.creation.as_ref().unwrap_or(&explain.plan);
-    let ran = cx.runner.run_plan(plan, params.to_vec(), cx, &mut Discard).await;
+    let ran = cx.runner.run_plan(plan, params.to_vec(), cx, sink).await;
     let instrument = std::mem::replace(&mut cx.txn.instrument, outer);
     ran.map(|_| (instrument.unwrap_or_default(), begun.elapsed()))
 }

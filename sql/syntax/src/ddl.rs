@@ -533,7 +533,8 @@ pub enum AlterAction {
     },
     /// SET LOGGED; `false`: SET UNLOGGED.
     Logged(bool),
-    SetAccessMethod(crate::words::TableMethod),
+    /// `None`: DEFAULT.
+    SetAccessMethod(Option<crate::words::TableMethod>),
     SetTablespace(String),
     /// CLUSTER ON an index; `None`: SET WITHOUT CLUSTER.
     ClusterOn(Option<Ident>),

@@ -1,7 +1,7 @@
 //! EXPLAIN: its options in both syntaxes, and the statement it explains.
 
 use super::cursor::Cursor;
-use super::{Body, DdlStatement, Explain, ExplainFormat, ExplainOptions, statement};
+use super::{Body, DdlStatement, Explain, ExplainFormat, ExplainOptions, Serialization, statement};
 use sql_types::{Result, SqlError, SqlState};
 use sqlparser::tokenizer::Token;
 
@@ -67,6 +67,7 @@ impl Written {
         let invalid = |message: String| Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
         let of_analyze = [
             ("TIMING", timing == Some(true)),
+            ("SERIALIZE", options.serialize.is_some()),
             ("SAMPLE", options.sample.is_some()),
             ("FOLLOW", follow.is_some()),
             ("FUNCTIONS", options.functions),
@@ -86,6 +87,11 @@ impl Written {
 /// `(` opens options unless a query is inside.
 fn is_option_list(c: &Cursor<'_>) -> bool {
     !matches!(c.word_at(1), None | Some("select" | "values" | "with" | "table"))
+}
+
+fn unrecognized(option: &str, value: &str) -> SqlError {
+    let message = format!("unrecognized value for EXPLAIN option \"{option}\": \"{value}\"");
+    SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
 }
 
 fn option(c: &mut Cursor<'_>, written: &mut Written) -> Result<()> {
@@ -112,9 +118,14 @@ fn option(c: &mut Cursor<'_>, written: &mut Written) -> Result<()> {
         "timing" => written.timing = Some(on()?),
         // Accepted: what they would add is not shown.
         "buffers" | "wal" | "settings" => drop(on()?),
-        "memory" | "serialize" if matches!(value.as_deref(), Some("false" | "off" | "0" | "none")) => {}
-        "memory" | "serialize" => {
-            return Err(SqlError::not_built(format!("EXPLAIN ({})", name.to_uppercase())).at(at));
+        "memory" => options.memory = on()?,
+        "serialize" => {
+            options.serialize = match value.as_deref() {
+                None | Some("text") => Some(Serialization::Text),
+                Some("binary") => Some(Serialization::Binary),
+                Some("off" | "none" | "false" | "0") => None,
+                Some(other) => return Err(unrecognized(&name, other).at(at)),
+            }
         }
         "summary" => written.summary = Some(on()?),
         "generic_plan" => options.generic = on()?,
@@ -138,13 +149,7 @@ fn option(c: &mut Cursor<'_>, written: &mut Written) -> Result<()> {
                 Some("json") => ExplainFormat::Json,
                 Some("yaml") => ExplainFormat::Yaml,
                 Some("xml") => ExplainFormat::Xml,
-                other => {
-                    let message = format!(
-                        "unrecognized value for EXPLAIN option \"format\": \"{}\"",
-                        other.unwrap_or_default()
-                    );
-                    return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message).at(at));
-                }
+                other => return Err(unrecognized(&name, other.unwrap_or_default()).at(at)),
             }
         }
         _ => {

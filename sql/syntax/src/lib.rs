@@ -127,6 +127,17 @@ pub struct ExplainOptions {
     pub sample: Option<usize>,
     pub functions: bool,
     pub trace: bool,
+    /// MEMORY: what planning has allocated is shown.
+    pub memory: bool,
+    /// SERIALIZE: the rows are converted as for a client.
+    pub serialize: Option<Serialization>,
+}
+
+/// A format in which EXPLAIN converts rows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Serialization {
+    Text,
+    Binary,
 }
 
 impl ExplainOptions {
@@ -142,6 +153,8 @@ impl ExplainOptions {
         sample: None,
         functions: false,
         trace: false,
+        memory: false,
+        serialize: None,
     };
 }
 

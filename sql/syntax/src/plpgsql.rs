@@ -82,8 +82,7 @@ pub fn only_value(text: &str) -> Result<Option<Fragment>> {
 
 /// The code of a condition by its name, or by its five characters.
 pub fn state_of(condition: &str) -> Result<SqlState> {
-    let named = SqlState::ALL.iter().find(|(known, _)| known.eq_ignore_ascii_case(condition));
-    named.map(|(_, state)| *state).or_else(|| SqlState::of_user(condition)).ok_or_else(|| {
+    SqlState::named(condition).next().or_else(|| SqlState::of_user(condition)).ok_or_else(|| {
         SqlError::new(SqlState::UNDEFINED_OBJECT, format!("unrecognized exception condition \"{condition}\""))
     })
 }

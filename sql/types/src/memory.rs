@@ -5,7 +5,7 @@ mod text_size;
 use crate::types::Datum;
 use crate::{Result, SqlError, SqlState, interrupt};
 
-pub use sql_heap::{Account, Charged, Reservation, Statement, Supervisor, trim_thread};
+pub use sql_heap::{Account, Charged, Reservation, Statement, Supervisor, count_allocated, trim_thread};
 
 /// Estimates what a value takes, with what it points at.
 #[inline]

@@ -35,6 +35,8 @@ pub struct Behavior {
     pub has_membership_options: bool,
     /// CREATEROLE reaches only the roles on which its holder has the ADMIN option, and a role grant depends on its grantor.
     pub has_role_administrators: bool,
+    /// A member of `pg_create_subscription` can create subscriptions, which write as each table's owner by default.
+    pub has_unprivileged_subscriptions: bool,
     /// The `attgenerated` of a virtual column. `pg_dump` 15 would take `v` for a default.
     pub virtual_column_code: char,
     /// A deparsed query over a single relation qualifies its columns.
@@ -61,6 +63,18 @@ pub struct Behavior {
     pub has_weeks_of_intervals: bool,
     /// Date and time functions fail where a result would wrap around, and input allows no stray unit, `ago` or `epoch`.
     pub checks_datetimes_strictly: bool,
+    /// A column list of a publication takes stored generated columns, and a replica identity must have no unpublished one.
+    pub publishes_generated_columns: bool,
+    /// A new slot shows as a failover slot only if its creator asks for that.
+    pub has_failover_slots: bool,
+    /// `pg_walfile_name` counts an LSN between two segments to the earlier one.
+    pub ends_wal_files_inclusively: bool,
+    /// LIKE and the searches for substrings work under a nondeterministic collation.
+    pub searches_nondeterministically: bool,
+    /// `information_schema.check_constraints` shows the bare expression, and repeats equal rows.
+    pub shows_bare_check_clauses: bool,
+    /// Five languages have other stems. Text search reads this of `CatalogSnapshot::stemmers`, not of the session's version.
+    pub has_newer_stemmers: bool,
 }
 
 const V15: Behavior = Behavior {
@@ -78,6 +92,7 @@ const V15: Behavior = Behavior {
     shows_large_object_defaults: false,
     has_membership_options: false,
     has_role_administrators: false,
+    has_unprivileged_subscriptions: false,
     virtual_column_code: 's',
     qualifies_all_columns: true,
     prints_at_local: false,
@@ -91,6 +106,12 @@ const V15: Behavior = Behavior {
     children_override_generation: false,
     has_weeks_of_intervals: false,
     checks_datetimes_strictly: false,
+    publishes_generated_columns: false,
+    has_failover_slots: false,
+    ends_wal_files_inclusively: true,
+    searches_nondeterministically: false,
+    shows_bare_check_clauses: false,
+    has_newer_stemmers: false,
 };
 
 const V18: Behavior = Behavior {
@@ -119,6 +140,7 @@ const V18: Behavior = Behavior {
     shows_large_object_defaults: true,
     has_membership_options: true,
     has_role_administrators: true,
+    has_unprivileged_subscriptions: true,
     virtual_column_code: 'v',
     qualifies_all_columns: false,
     prints_at_local: true,
@@ -132,6 +154,12 @@ const V18: Behavior = Behavior {
     children_override_generation: true,
     has_weeks_of_intervals: true,
     checks_datetimes_strictly: true,
+    publishes_generated_columns: true,
+    has_failover_slots: true,
+    ends_wal_files_inclusively: false,
+    searches_nondeterministically: true,
+    shows_bare_check_clauses: true,
+    has_newer_stemmers: true,
 };
 
 impl PostgresVersion {

@@ -164,9 +164,11 @@ pub fn needs_session(catalog: &CatalogSnapshot, value: &Expr) -> bool {
     })
 }
 
-/// Whether the words of a body show that it runs no statement, nor does any function of a name that it calls.
+/// Whether the words of a body show that it runs no statement and has its caller's role and settings, as does any function of a
+/// name that it calls.
 pub(super) fn only_computes(catalog: &CatalogSnapshot, function: &FunctionDescriptor) -> bool {
-    has_only(Queries::Expressions, catalog, function, &|_| true)
+    let all = reached(Queries::Expressions, catalog, function, &|_| true);
+    all.is_some_and(|all| !all.iter().any(|it| it.has_own_session()))
 }
 
 /// Whether a stored expression may call a function. An immutable one may have queries that read no table.
@@ -177,8 +179,8 @@ pub(super) fn runs_without_session(catalog: &CatalogSnapshot, function: &Functio
         [function.schema, Oid::PUBLIC].contains(&other.schema)
             || has_privileges_of(catalog, other.owner, function.owner)
     };
-    has_only(Queries::Expressions, catalog, function, may_be_meant)
-        || (function.volatility == 'i' && has_only(Queries::Tableless, catalog, function, may_be_meant))
+    let has_only = |queries| reached(queries, catalog, function, may_be_meant).is_some();
+    has_only(Queries::Expressions) || (function.volatility == 'i' && has_only(Queries::Tableless))
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -187,22 +189,22 @@ enum Queries {
     Tableless,
 }
 
-/// `may_be_meant` selects among the functions that have a name which a body calls.
-fn has_only(
+/// A function and all that it may call, if they have only such queries. `may_be_meant` selects among the functions that have a name
+/// which a body calls.
+fn reached<'c>(
     queries: Queries,
-    catalog: &CatalogSnapshot,
-    function: &FunctionDescriptor,
+    catalog: &'c CatalogSnapshot,
+    function: &'c FunctionDescriptor,
     may_be_meant: &dyn Fn(&FunctionDescriptor) -> bool,
-) -> bool {
+) -> Option<Vec<&'c FunctionDescriptor>> {
     let (mut seen, mut next) = (vec![function], 0);
     while let Some(function) = seen.get(next) {
-        let Some(called) = names_called(function, queries) else { return false };
-        for name in called {
+        for name in names_called(function, queries)? {
             if Registry::get()
                 .procs_named_in(PostgresVersion::LATEST, &name)
                 .any(|row| leaves_trace(row) || (row.returns_set && queries == Queries::Expressions))
             {
-                return false;
+                return None;
             }
             for other in catalog
                 .functions_of_name(&name)
@@ -216,14 +218,14 @@ fn has_only(
         }
         next += 1;
     }
-    true
+    Some(seen)
 }
 
 /// The names before parentheses in a body that has nothing but such queries.
 fn names_called(function: &FunctionDescriptor, queries: Queries) -> Option<Vec<String>> {
     let program = program_of(function, Reading::ToRun)
         .ok()
-        .filter(|_| !function.returns_set && function.aggregate.is_none() && !function.has_own_session())?;
+        .filter(|_| !function.returns_set && function.aggregate.is_none())?;
     let is_value = |op: &Op| match op {
         Op::Command(Command::Run { source: QuerySource::Query(_), into: Some(_) }) => true,
         Op::Command(Command::Rows(QuerySource::Query(_))) => queries == Queries::Tableless,

@@ -452,7 +452,7 @@ fn grouped_key(catalog: &CatalogSnapshot, column: ColumnRef, query: &Query) -> O
     }
     // The key may be an index beside the rows, as one on `citext` is.
     let key = catalog.indexes_of(table.oid).find(|index| index.primary)?;
-    let is_unique = !key.deferral.is_deferrable() && !key.without_overlaps;
+    let is_unique = !key.deferral.is_deferrable();
     (is_unique && key.columns.iter().all(|part| grouped(part.column))).then_some(key.oid)
 }
 

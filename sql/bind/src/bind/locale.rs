@@ -77,6 +77,10 @@ pub(super) struct Compared {
 impl Binder<'_> {
     /// An operator's function and operands as the operands' collation has them.
     pub(super) fn compared(&self, row: &'static OperatorRow, args: Vec<Expr>) -> Result<Compared> {
+        if let Some((function, collation)) = self.inexact_like(row.function, &args) {
+            let args = args.into_iter().chain([constant(collation)]).collect();
+            return Ok(Compared { function, operator: row.oid, args });
+        }
         self.check_operator(row, &args)?;
         let plain = |mut args: Vec<Expr>| {
             if is_pattern_match(row) {
@@ -313,7 +317,14 @@ impl Binder<'_> {
         let Some((_, by_collation)) = BY_COLLATION.iter().find(|(function, _)| *function == row.oid) else {
             self.reject_bytes(row, args)?;
             let is_citext = row.args.first() == Some(&Oid::CITEXT);
-            if takes_pattern(row) || is_citext || matches!(row.name, "array_sort" | "casefold") {
+            // A COLLATE clause on one argument must hide the nondeterministic collation of another.
+            let is_inexact = |arg: &Expr| self.catalog.is_nondeterministic(arg.ty.collation);
+            let may_be_inexact = equality::is_substring_search(row) && args.iter().any(is_inexact);
+            if takes_pattern(row)
+                || is_citext
+                || may_be_inexact
+                || matches!(row.name, "array_sort" | "casefold")
+            {
                 self.pass_collation(args);
             }
             let searches =

@@ -9,7 +9,7 @@ use sql_types::registry::CastContext;
 use sql_types::types::TypeRef;
 use sql_types::{Oid, Result, SqlError, SqlState};
 
-use super::body::{needs_session, runs_without_session};
+use super::body::{needs_session, prevents_inlining, runs_without_session};
 use super::coerce::{is_polymorphic, place};
 use super::resolve::Candidate;
 use super::scope::Clause;
@@ -262,14 +262,26 @@ impl<'a> Binder<'a> {
         Ok(Expr { ty: self.under_collation(value.ty, base.collation), ..value })
     }
 
+    /// The default of an argument. It can run statements wherever the call can.
     pub(super) fn default_of(&self, arg: &FunctionArg) -> Result<Expr> {
+        let lacks_session =
+            self.clause == Clause::Default && matches!(self.names, Naming::Current | Naming::StoredExpr(_));
+        match self.bound_default(arg, Naming::StoredExpr(&[])) {
+            Err(error) if !lacks_session && prevents_inlining(&error) => {
+                self.bound_default(arg, Naming::Shown)
+            }
+            inlined => inlined,
+        }
+    }
+
+    fn bound_default(&self, arg: &FunctionArg, names: Naming<'static>) -> Result<Expr> {
         let text = arg.default.as_deref().ok_or_else(|| SqlError::internal("an argument without a value"))?;
         let (catalog, search_path, session) = (self.catalog, self.search_path, self.session);
         let (bodies, budget) = (self.bodies.for_default()?, self.budget.for_text(text));
         let tree = &sql_syntax::expression(text)?;
         let mut params = ParamTypes::default();
         let mut binder = Binder::new(catalog, search_path, session, &mut params, text);
-        binder.names = Naming::StoredExpr(&[]);
+        binder.names = names;
         (binder.bodies, binder.budget) = (bodies, budget);
         binder.push_level();
         let value = binder.expr_in(Clause::Default, tree)?;

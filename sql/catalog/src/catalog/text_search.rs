@@ -3,6 +3,7 @@
 use sql_types::Oid;
 use sql_types::registry::extension;
 use sql_types::types::Datum;
+use sql_types::version::PostgresVersion;
 
 use super::builtin;
 use super::{CatalogSnapshot, Descriptor, TextSearchConfiguration, TextSearchDictionary};
@@ -45,6 +46,12 @@ impl TextSearchKind {
 }
 
 impl CatalogSnapshot {
+    /// The version whose stems the tables have, and which every session must use to find their words. `None`: there is no table.
+    pub fn stemmers(&self) -> Option<PostgresVersion> {
+        let (are_newer, _) = self.stems.first()?;
+        Some(if *are_newer { PostgresVersion::V18 } else { PostgresVersion::V15 })
+    }
+
     pub fn text_search_configuration(&self, oid: Oid) -> Option<&TextSearchConfiguration> {
         match &**self.get(oid)? {
             Descriptor::TextSearchConfiguration(configuration) => Some(configuration),

@@ -64,6 +64,7 @@ impl CatalogSnapshot {
             Descriptor::Function(it) => update.set(&mut self.functions, (it.schema, name, oid)),
             Descriptor::Table(table) => {
                 update.name(&mut self.relations, (table.schema, name), oid);
+                update.set(&mut self.stems, (table.has_newer_stems, oid));
                 table.parents().for_each(|parent| update.list(&mut self.children, parent, oid, Place::ByAge));
                 for key in &table.foreign_keys {
                     update.list(&mut self.referenced_by, key.referenced_table, oid, Place::Last);

@@ -3,10 +3,11 @@
 use super::constraint::reject_taken;
 use super::index::{self, NewIndex, access_method, current, included, index_column};
 use super::names::{fold, made_up};
-use super::stored::StoredText;
-use super::{change, foreign_key, rewrite};
+use super::{change, check, foreign_key, rewrite};
 use sql_bind::bind::find_operator;
-use sql_catalog::catalog::{AccessMethod, IndexColumn, IndexDescriptor, TableDescriptor};
+use sql_catalog::catalog::{
+    AccessMethod, CatalogSnapshot, Descriptor, IndexColumn, IndexDescriptor, TableDescriptor,
+};
 use sql_exec::write::exclusion::Candidate;
 use sql_plan::expr::CallContext;
 use sql_plan::expr::EvalContext;
@@ -88,13 +89,7 @@ pub(super) fn make_temporal(
             "constraint using WITHOUT OVERLAPS needs at least two columns",
         ));
     };
-    if Registry::get().range(type_of(cx, table, period).oid).is_none() {
-        let message = format!(
-            "column \"{}\" in WITHOUT OVERLAPS is not a range or multirange type",
-            period.plain_name(table)
-        );
-        return Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message));
-    }
+    require_range(cx, table, period)?;
     if key.nulls_not_distinct {
         return Err(SqlError::not_built("WITHOUT OVERLAPS with NULLS NOT DISTINCT"));
     }
@@ -108,8 +103,22 @@ pub(super) fn make_temporal(
     Ok(())
 }
 
-/// A column of the constraint, and its type. Types that are sorted have a class for `gist` here, which PostgreSQL gets
-/// from an extension.
+fn require_range(cx: &ExecContext<'_>, table: &TableDescriptor, period: &IndexColumn) -> Result<()> {
+    if Registry::get().range(type_of(cx, table, period).oid).is_some() {
+        return Ok(());
+    }
+    let name = period.plain_name(table);
+    let message = format!("column \"{name}\" in WITHOUT OVERLAPS is not a range or multirange type");
+    Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message))
+}
+
+/// Whether a constraint takes a type for its order alone. PostgreSQL gets the `gist` classes of such types from an extension.
+pub(super) fn needs_no_class(catalog: &CatalogSnapshot, method: AccessMethod, ty: Oid) -> bool {
+    let is_sorted = Registry::get().default_btree_opclass(catalog.class_type(ty)).is_some();
+    method == AccessMethod::Gist && class_for(catalog, method, ty, None).is_none() && is_sorted
+}
+
+/// A column of the constraint, and its type.
 fn column(
     cx: &ExecContext<'_>,
     table: &TableDescriptor,
@@ -120,9 +129,7 @@ fn column(
     if given.operator_class.is_none() {
         let column = index_column(cx, table, AccessMethod::Btree, given)?;
         let ty = type_of(cx, table, &column);
-        let catalog = cx.txn.catalog().snapshot();
-        let is_sorted = Registry::get().default_btree_opclass(catalog.class_type(ty.oid)).is_some();
-        if method == AccessMethod::Gist && class_for(catalog, method, ty.oid, None).is_none() && is_sorted {
+        if needs_no_class(cx.txn.catalog().snapshot(), method, ty.oid) {
             return Ok((column, ty));
         }
     }
@@ -176,25 +183,42 @@ fn shown(row: &OperatorRow) -> String {
     format!("{}({},{})", row.name, format_type(row.left, -1), format_type(row.right, -1))
 }
 
-/// Reports 0A000 for another type or expression (`what`) of a column that a constraint compares: a rewrite does not check it.
-pub(super) fn reject_rewrite(
-    cx: &ExecContext<'_>,
-    table: &TableDescriptor,
-    column: i16,
-    what: &str,
+/// Gives the constraints of a table the operators for the types that its columns have in `new`.
+pub(super) async fn follow_types(
+    cx: &mut ExecContext<'_>,
+    old: &TableDescriptor,
+    new: &TableDescriptor,
 ) -> Result<()> {
-    let catalog = cx.txn.catalog().snapshot();
-    let mut indexes = catalog.indexes_of(table.oid).filter(|index| !index.exclusion.is_empty());
-    let reads = |c: &IndexColumn| {
-        let expr = c.expr.as_ref();
-        c.column == column || expr.is_some_and(|text| StoredText::new(text).reads(catalog, table, column))
-    };
-    match indexes.find(|index| index.columns.iter().any(reads)) {
-        None => Ok(()),
-        Some(_) => {
-            Err(SqlError::not_built(format!("another {what} for a column of an exclusion constraint")))
+    let catalog = cx.txn.catalog().shared().clone();
+    for index in catalog.indexes_of(old.oid).filter(|index| !index.exclusion.is_empty()) {
+        if let Some(period) = index.columns.last().filter(|_| index.without_overlaps) {
+            require_range(cx, new, period)?;
+        }
+        let mut exclusion = index.exclusion.clone();
+        for (column, own) in index.columns.iter().zip(&mut exclusion) {
+            if column.type_in(old) != column.type_in(new) {
+                let name = Registry::get().operator(*own).map_or("", |row| row.name);
+                let name = ExcludeConstraintOperator::Token(name.to_owned());
+                *own = operator(cx, index.method, type_of(cx, new, column), &name)?;
+            }
+        }
+        if exclusion != index.exclusion {
+            change::replace(cx, Descriptor::Index(IndexDescriptor { exclusion, ..index.clone() })).await?;
         }
     }
+    Ok(())
+}
+
+/// Checks all constraints of a table on rows that have got new values.
+pub(super) async fn recheck_rows(cx: &mut ExecContext<'_>, table: &TableDescriptor) -> Result<()> {
+    let catalog = cx.txn.catalog().shared().clone();
+    for index in catalog.indexes_of(table.oid).filter(|index| !index.exclusion.is_empty()) {
+        if let Some(period) = index.period_check(table) {
+            check::check_rows(cx, table, &period).await?;
+        }
+        check_rows(cx, table.oid, index.oid).await?;
+    }
+    Ok(())
 }
 
 /// Fails with 23P01 when two rows that are there conflict.

@@ -3,7 +3,7 @@
 mod alias;
 mod unquoted;
 
-use super::binding::{bind_text, resolve_type, usable_type, with_binder};
+use super::binding::{resolve_type, usable_type, with_binder};
 use super::names::{self, display, fold, parts};
 use super::{change, routine, stored, temporary};
 use sql_bind::bind::body::{as_read, program_of};
@@ -355,7 +355,7 @@ pub(super) fn argument(arg: &Argument, cx: &ExecContext<'_>) -> Result<FunctionA
         .map(|default| stored::stored_value_text(cx, default.to_string(), None, ty))
         .transpose()?;
     if let Some(text) = &default {
-        bind_text(cx, text, None, ty)?;
+        with_binder(cx, |bind_cx| sql_bind::bind::body::bind_calling_text(bind_cx, text, None, ty))?;
     }
     Ok(FunctionArg { name, ty, default })
 }

@@ -408,6 +408,8 @@ pub(super) fn reject_type(cx: &ExecContext<'_>, table: &TableDescriptor, column:
     for index in catalog.indexes_of(table.oid).filter(|index| index.method != AccessMethod::Btree) {
         for part in index.columns.iter().filter(|part| part.expr.is_none() && part.column == column.number) {
             match class_name(part.class) {
+                None if !index.exclusion.is_empty()
+                    && super::exclusion::needs_no_class(catalog, index.method, ty) => {}
                 None => other_class(cx, index.method, None, ty).map(drop)?,
                 Some(class) if class_for(catalog, index.method, ty, Some(&class)).is_none() => {
                     return Err(not_accepted(cx, &class, ty));

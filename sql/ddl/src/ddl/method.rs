@@ -26,13 +26,13 @@ pub(super) fn of_new(
 
 /// SET ACCESS METHOD. A large table, or one with active writers, gets a shadow table, which a job fills beside its readers and
 /// writers. Otherwise the rows are rewritten at once.
-pub(super) async fn set(cx: &mut ExecContext<'_>, oid: Oid, method: TableMethod) -> Result<()> {
+pub(super) async fn set(cx: &mut ExecContext<'_>, oid: Oid, method: Option<TableMethod>) -> Result<()> {
     let mut table = index::current(cx, oid)?;
     if table.partitioned.is_some() {
         let message = "cannot change access method of a partitioned table";
         return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
     }
-    reject_temporary(method, table.persistence)?;
+    let method = of_new(cx, method, table.persistence)?;
     change::reject_if_shadowed(cx, &table)?;
     if table.method() == method {
         return Ok(());

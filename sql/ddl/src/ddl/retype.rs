@@ -143,6 +143,7 @@ async fn alter_one(cx: &mut ExecContext<'_>, oid: Oid, changes: &[ColumnChange<'
     for text in table.statistics.iter().flat_map(|statistics| &statistics.expressions) {
         bind_stored_expr(cx.txn.catalog().snapshot(), text, Some(&table), None)?;
     }
+    exclusion::follow_types(cx, &old.table, &table).await?;
     if conversions.is_empty() {
         change::exclude_users(cx, &old.table).await?;
         return change::replace(cx, Descriptor::Table(table)).await.map(|()| vec![]);
@@ -239,7 +240,6 @@ fn convert(
     composite::reject_column(catalog, name, to, sql_types::oid::derived::row_type(table.oid))?;
     composite::reject_rewrite(catalog, table)?;
     reject_users(cx, table, at)?;
-    exclusion::reject_rewrite(cx, table, at as i16 + 1, "type")?;
     let text = match using {
         Some(using) => stored::stored_text(cx, using.to_owned(), Some(table))?,
         None => format!("\"{}\"", name.replace('"', "\"\"")),
@@ -301,6 +301,7 @@ pub(super) async fn recheck_rows(cx: &mut ExecContext<'_>, oid: Oid, columns: &[
     for check in checks_over(cx, &table, columns) {
         check::check_rows(cx, &table, check).await?;
     }
+    exclusion::recheck_rows(cx, &table).await?;
     for at in columns {
         let column = &table.columns[*at];
         foreign_key::revalidate_column(cx, oid, column.number).await?;

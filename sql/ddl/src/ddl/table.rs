@@ -4,7 +4,7 @@ use super::column::{Definition, settle_generated};
 use super::inherit::{self, InheritedColumns};
 use super::names::fold;
 use super::tablespace::assign;
-use super::{change, check, constraint, index, like, method, partition, temporary, typed};
+use super::{change, check, constraint, index, like, method, partition, stemmers, temporary, typed};
 use sql_catalog::catalog::keys::storage_span;
 use sql_catalog::catalog::placement::REPLICAS;
 use sql_catalog::catalog::store::unfinished_key;
@@ -184,6 +184,7 @@ pub(super) async fn new_table(
     using: Option<TableMethod>,
 ) -> Result<TableDescriptor> {
     let method = method::of_new(cx, using, persistence)?;
+    let has_newer_stems = Box::pin(stemmers::of_new_table(cx)).await?;
     let oid = cx.node.next_oid().await?;
     Ok(TableDescriptor {
         oid,
@@ -194,6 +195,7 @@ pub(super) async fn new_table(
         storage_id: new_storage(cx, oid, persistence, method),
         persistence,
         next_index_number: 1,
+        has_newer_stems,
         ..Default::default()
     })
 }

@@ -7,6 +7,7 @@ use rustc_hash::FxHashMap;
 use sql_types::registry::table;
 use sql_types::types::Datum;
 use sql_types::types::locale::Ctype;
+use sql_types::version::PostgresVersion;
 use sql_types::{Oid, Result, SqlError};
 use std::sync::LazyLock;
 
@@ -25,7 +26,7 @@ static BUILTIN_NAMES: LazyLock<FxHashMap<Oid, String>> = LazyLock::new(|| {
 #[derive(Clone, Copy)]
 pub(super) enum Dictionary {
     Simple { stop_words: Option<&'static Language>, accept: bool },
-    Snowball { stop_words: Option<&'static Language>, language: &'static Language },
+    Snowball { stop_words: Option<&'static Language>, language: &'static Language, version: PostgresVersion },
     Unaccent,
 }
 
@@ -44,7 +45,7 @@ impl Dictionary {
             Language::named(&name.to_ascii_lowercase()).ok_or_else(missing)
         };
         let Some((template, options)) = caller.text_search_dictionary(dictionary) else {
-            return builtin(dictionary);
+            return builtin(dictionary, caller.stemmers());
         };
         let option =
             |name: &str| options.iter().find(|(own, _)| own == name).map(|(_, value)| value.as_str());
@@ -58,6 +59,7 @@ impl Dictionary {
             SNOWBALL_TEMPLATE => Dictionary::Snowball {
                 stop_words,
                 language: language(option("language").unwrap_or_default())?,
+                version: caller.stemmers(),
             },
             // CREATE TEXT SEARCH DICTIONARY takes no other template.
             _ => Dictionary::Unaccent,
@@ -79,14 +81,16 @@ impl Dictionary {
             _ if lower.is_empty() || stop_words.is_some_and(|list| list.is_stop_word(&lower)) => {
                 Lexized::StopWord
             }
-            Dictionary::Snowball { language, .. } => Lexized::Lexeme(language.stem_of(&lower)),
+            Dictionary::Snowball { language, version, .. } => {
+                Lexized::Lexeme(language.stem_of(&lower, version))
+            }
             Dictionary::Simple { accept: true, .. } => Lexized::Lexeme(lower),
             _ => Lexized::Unknown,
         }
     }
 }
 
-fn builtin(dictionary: Oid) -> Result<Dictionary> {
+fn builtin(dictionary: Oid, version: PostgresVersion) -> Result<Dictionary> {
     if dictionary == unaccent::DICTIONARY {
         return Ok(Dictionary::Unaccent);
     }
@@ -94,7 +98,7 @@ fn builtin(dictionary: Oid) -> Result<Dictionary> {
         SqlError::internal(format!("cache lookup failed for text search dictionary {}", dictionary.0))
     })?;
     match Language::named(name.trim_end_matches("_stem")) {
-        Some(language) => Ok(Dictionary::Snowball { stop_words: Some(language), language }),
+        Some(language) => Ok(Dictionary::Snowball { stop_words: Some(language), language, version }),
         None if name == "simple" => Ok(Dictionary::Simple { stop_words: None, accept: true }),
         None => Err(SqlError::not_built(format!("text search dictionary \"{name}\""))),
     }

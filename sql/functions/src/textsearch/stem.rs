@@ -2,10 +2,14 @@
 //!
 //! The stemmers are those of the Snowball project (snowballstem.org, BSD-3-Clause), through `rust-stemmers`. The stop
 //! words are NLTK's stopwords corpus, which NLTK took from PostgreSQL, through `stop-words` (MIT OR Apache-2.0).
-//! Results are stored in tsvectors and indexes, so a change needs a migration that rebuilds those indexes (`ddl::migrate`).
+//! `newer` has the stems of PostgreSQL 18. Results are stored in tsvectors and indexes, so those of a version never change, and
+//! a database keeps its version (`Caller::stemmers`).
+
+mod newer;
 
 use rust_stemmers::{Algorithm, Stemmer};
 use rustc_hash::FxHashSet;
+use sql_types::version::PostgresVersion;
 use std::borrow::Cow;
 use std::cell::Cell;
 use std::panic;
@@ -78,20 +82,29 @@ impl Language {
     }
 
     /// Returns the stem of a lowercase word, or `None` for a stop word.
-    pub(super) fn stem(&self, word: &str) -> Option<String> {
-        (!self.is_stop_word(word)).then(|| self.stem_of(word))
+    pub(super) fn stem(&self, word: &str, version: PostgresVersion) -> Option<String> {
+        (!self.is_stop_word(word)).then(|| self.stem_of(word, version))
     }
 
     pub(super) fn is_stop_word(&self, word: &str) -> bool {
         self.stop_words.get_or_init(|| self.load_stop_words()).contains(word)
     }
 
-    pub(super) fn stem_of(&self, word: &str) -> String {
-        let is_stemmed = word.len() <= MAX_STEMMED_BYTES;
+    pub(super) fn stem_of(&self, word: &str, version: PostgresVersion) -> String {
+        if word.len() > MAX_STEMMED_BYTES {
+            word.to_owned()
+        } else if version.behavior().has_newer_stemmers {
+            newer::stem(self.algorithm, word, &|word| self.older_stem(word))
+        } else {
+            self.older_stem(word)
+        }
+    }
+
+    fn older_stem(&self, word: &str) -> String {
         // PostgreSQL's newer Snowball treats the two Russian spellings as one.
-        let folded = (is_stemmed && self.algorithm == Algorithm::Russian).then(|| word.replace('ё', "е"));
+        let folded = (self.algorithm == Algorithm::Russian).then(|| word.replace('ё', "е"));
         let word = folded.as_deref().unwrap_or(word);
-        let stem = if is_stemmed { try_stem(self.algorithm, word) } else { None };
+        let stem = try_stem(self.algorithm, word);
         stem.filter(|stem| !stem.is_empty()).map_or_else(|| word.to_owned(), Into::into)
     }
 
@@ -131,13 +144,43 @@ mod tests {
     use super::*;
 
     fn english(word: &str) -> Option<String> {
-        Language::named("english").unwrap().stem(word)
+        Language::named("english").unwrap().stem(word, PostgresVersion::V15)
     }
 
     #[test]
     fn english_lexemes_match_those_in_stored_indexes() {
         assert_eq!(english("cafés").as_deref(), Some("café"));
         assert_eq!(Language::named("english").unwrap().load_stop_words().len(), 127);
+    }
+
+    /// The results are those of `ts_lexize` in PostgreSQL 15 and 18.
+    #[test]
+    fn each_version_has_its_stems() {
+        for (language, word, stems) in [
+            ("english", "added", ["ad", "add"]),
+            ("english", "offing", ["of", "off"]),
+            ("english", "inned", ["in", "in"]),
+            ("english", "afful", ["af", "af"]),
+            ("english", "university", ["univers", "univers"]),
+            ("german", "schülerinnen", ["schulerinn", "schul"]),
+            ("german", "lehrerin", ["lehrerin", "lehr"]),
+            ("german", "erin", ["erin", "erin"]),
+            ("german", "nadeln", ["nadeln", "nadel"]),
+            ("german", "kölns", ["koln", "kolns"]),
+            ("german", "betriebssystem", ["betriebssyst", "betriebssystem"]),
+            ("german", "schueler", ["schuel", "schul"]),
+            ("german", "bauer", ["bau", "bau"]),
+            ("german", "quelle", ["quell", "quell"]),
+            ("italian", "divano", ["div", "divan"]),
+            ("romanian", "abținuseți", ["abținuseț", "abținus"]),
+            ("romanian", "aceştia", ["aceşt", "aceșt"]),
+            ("swedish", "misströstade", ["misströst", "misströs"]),
+            ("swedish", "röst", ["röst", "röst"]),
+            ("swedish", "otröstlig", ["otröst", "otröst"]),
+        ] {
+            let stem = |version| Language::named(language).unwrap().stem_of(word, version);
+            assert_eq!(PostgresVersion::ALL.map(stem), stems, "{word}");
+        }
     }
 
     /// The results are those of `ts_lexize('english_stem', …)` in PostgreSQL 15.

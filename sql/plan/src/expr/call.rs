@@ -17,6 +17,7 @@ use sql_types::error::Notice;
 use sql_types::types::format::OutputFormat;
 use sql_types::types::locale::{Collation, Ctype};
 use sql_types::types::{Datum, EnumLabels, Io, RowShape, TypeLookup, TypeRef};
+use sql_types::version::PostgresVersion;
 use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 
@@ -163,6 +164,10 @@ impl Caller for CallContext<'_> {
 
     fn ctype(&self) -> Ctype {
         self.catalog.locale().ctype()
+    }
+
+    fn stemmers(&self) -> PostgresVersion {
+        self.catalog.stemmers().unwrap_or(self.fmt.postgres_version)
     }
 
     fn text_search_mappings(&self, configuration: Oid) -> Option<&[(i32, Vec<Oid>)]> {

@@ -44,6 +44,8 @@ pub struct ExplainPlan {
     pub creation: Option<Arc<Plan>>,
     /// What binding and planning took.
     pub planning: Duration,
+    /// The bytes that they allocated.
+    pub planning_bytes: usize,
 }
 
 /// One step of a plan.

@@ -236,10 +236,10 @@ fn table_action(c: &mut Cursor<'_>) -> Result<AlterAction> {
         Some("set") if c.take(&["set", "logged"]) => Ok(AlterAction::Logged(true)),
         Some("set") if c.take(&["set", "unlogged"]) => Ok(AlterAction::Logged(false)),
         Some("set") if c.take(&["set", "access", "method", "default"]) => {
-            Err(SqlError::not_built("SET ACCESS METHOD DEFAULT"))
+            Ok(AlterAction::SetAccessMethod(None))
         }
         Some("set") if c.take(&["set", "access", "method"]) => {
-            crate::words::TableMethod::named(&c.name()?).map(AlterAction::SetAccessMethod)
+            crate::words::TableMethod::named(&c.name()?).map(Some).map(AlterAction::SetAccessMethod)
         }
         Some("inherit") if c.take(&["inherit"]) => Ok(AlterAction::Inherit(c.object_name()?)),
         Some("no") if c.take(&["no", "inherit"]) => Ok(AlterAction::NoInherit(c.object_name()?)),

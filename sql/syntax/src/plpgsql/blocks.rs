@@ -100,9 +100,9 @@ impl Compiler<'_> {
         let (mut handlers, mut ends) = (vec![], vec![]);
         while self.c.take(&["when"]) {
             ends.push(self.jump(None));
-            let mut conditions = vec![self.condition()?];
+            let mut conditions = self.conditions()?;
             while self.c.take(&["or"]) {
-                conditions.push(self.condition()?);
+                conditions.extend(self.conditions()?);
             }
             self.c.expect(&["then"])?;
             handlers.push((conditions, self.here()));
@@ -113,11 +113,13 @@ impl Compiler<'_> {
         Ok(())
     }
 
-    fn condition(&mut self) -> Result<Condition> {
+    /// One condition of a handler. A name catches all the codes that have it.
+    fn conditions(&mut self) -> Result<Vec<Condition>> {
         if self.c.take(&["others"]) {
-            return Ok(Condition::Others);
+            return Ok(vec![Condition::Others]);
         }
-        self.state().map(|(state, _)| Condition::State(state))
+        let (state, written) = self.state()?;
+        Ok(std::iter::once(state).chain(SqlState::named(&written).skip(1)).map(Condition::State).collect())
     }
 
     /// `SQLSTATE 'code'` or the name of a condition: the code, and what is written.

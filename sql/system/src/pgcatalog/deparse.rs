@@ -120,7 +120,7 @@ pub fn constraint(names: &Names<'_>, found: &Constraint<'_>, style: Style) -> St
     }
 }
 
-fn checked(condition: String, check: &CheckConstraint) -> String {
+pub(super) fn checked(condition: String, check: &CheckConstraint) -> String {
     let no_inherit = if check.no_inherit { " NO INHERIT" } else { "" };
     format!("CHECK ({condition}){no_inherit}{}", validity(check.not_enforced, check.not_valid))
 }

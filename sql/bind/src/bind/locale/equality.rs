@@ -11,6 +11,7 @@ use super::constant;
 use crate::bind::coerce::place;
 use crate::bind::collation::Derived;
 use crate::bind::group::split::{over_subquery, split};
+use crate::bind::stored::Naming;
 use crate::bind::walk::same;
 use crate::bind::{Binder, may_change};
 use sql_catalog::ir::{Aggregate, Distinct, Expr, ExprKind, FromKind, Query, SetOpKind};
@@ -27,6 +28,9 @@ const COLLATED_EQ: Oid = Oid(15_130);
 const COLLATION_KEYS: Oid = Oid(15_131);
 /// `collation_key_with_text(value, collation)`: the key of an inexact text, from which the text can be recovered.
 const COLLATION_KEY_WITH_TEXT: Oid = Oid(15_132);
+/// `collated_like(value, pattern, collation)` and its negation. No index serves them.
+const COLLATED_LIKE: Oid = Oid(15_133);
+const COLLATED_NOT_LIKE: Oid = Oid(15_134);
 
 impl Binder<'_> {
     /// Whether values that are compared with each other can be equal with different bytes.
@@ -73,25 +77,36 @@ impl Binder<'_> {
         }
     }
 
+    /// Whether LIKE and the searches for substrings take a nondeterministic collation. A stored definition works under every version.
+    fn may_search(&self) -> bool {
+        self.session.behavior().searches_nondeterministically || !matches!(self.names, Naming::Current)
+    }
+
+    /// The function that replaces that of LIKE or NOT LIKE under a nondeterministic collation, and this collation.
+    pub(super) fn inexact_like(&self, function: Oid, args: &[Expr]) -> Option<(Oid, Oid)> {
+        let function = match function.0 {
+            850 | 858 | 1631 => COLLATED_LIKE, // text, name, char(n)
+            851 | 859 | 1632 => COLLATED_NOT_LIKE,
+            _ => return None,
+        };
+        (self.are_nondeterministic(args) && self.may_search())
+            .then(|| (function, Derived::common(args).settled()))
+    }
+
     /// 0A000 for a function or operator that looks at parts of texts, or that compares their bytes.
     pub(super) fn check_function(&self, row: &ProcRow, args: &[Expr]) -> Result<()> {
         if !self.are_nondeterministic(args) {
             return Ok(());
         }
         let name = row.name;
-        let searches = [
-            "strpos",
-            "position",
-            "replace",
-            "split_part",
-            "starts_with",
-            "string_to_array",
-            "string_to_table",
-        ];
         let what = match name {
             _ if name.ends_with("iclike") || name.ends_with("icnlike") => "ILIKE",
+            _ if self.inexact_like(row.oid, args).is_some() => return Err(not_built("this form of LIKE")),
             _ if name.ends_with("like") => "LIKE",
-            _ if searches.contains(&name) => "substring searches",
+            _ if is_substring_search(row) && row.args.first() == Some(&Oid::TEXT) && self.may_search() => {
+                return Ok(());
+            }
+            _ if is_substring_search(row) || name == "starts_with" => "substring searches",
             _ if takes_pattern(row) => "regular expressions",
             "texteq" | "textne" | "citext_eq" | "citext_ne" | "citext_cmp" | "citext_hash" | "hashtext" => {
                 return self.reject_nondeterministic(&format!("{name}()"), args);
@@ -220,6 +235,13 @@ impl Binder<'_> {
         };
         Ok(Expr::new(ExprKind::Aggregate(Box::new(call)), value.ty).with_at(value.at))
     }
+}
+
+pub(super) fn is_substring_search(row: &ProcRow) -> bool {
+    matches!(
+        row.name,
+        "strpos" | "position" | "replace" | "split_part" | "string_to_array" | "string_to_table"
+    )
 }
 
 fn not_built(what: &str) -> SqlError {

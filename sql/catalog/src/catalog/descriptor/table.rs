@@ -74,6 +74,9 @@ pub struct TableDescriptor {
     pub system_columns: Vec<Column>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub publications: Vec<super::PublicationMember>,
+    /// Its text search values have the stems of PostgreSQL 18. All tables of a database agree (`CatalogSnapshot::stemmers`).
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_newer_stems: bool,
 }
 
 impl TableDescriptor {

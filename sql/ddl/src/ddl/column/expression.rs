@@ -6,7 +6,7 @@ use sql_runtime::access::{ExecContext, Steps};
 use sql_types::Result;
 
 use super::{position, settle_generated, unfit};
-use crate::ddl::{change, exclusion, partition, partition_tree, retype, rewrite, stored};
+use crate::ddl::{change, partition, partition_tree, retype, rewrite, stored};
 
 /// Recomputes a stored column in every row, and checks the constraints over it.
 pub(super) async fn set(
@@ -36,7 +36,6 @@ pub(super) async fn set(
         let above =
             cx.txn.catalog().snapshot().partitioned_above(&relation).map(|it| it.oid).collect::<Vec<_>>();
         above.into_iter().try_for_each(|parent| partition::reject_key_column(cx, parent, name, "alter"))?;
-        exclusion::reject_rewrite(cx, &relation, at as i16 + 1, "expression")?;
         settle_generated(&mut relation, at, cx)?;
         let old = rewrite::codec(cx, oid)?;
         change::replace(cx, Descriptor::Table(relation.clone())).await?;

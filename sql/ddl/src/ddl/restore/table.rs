@@ -38,6 +38,7 @@ pub(super) async fn restore(
         for mut part in parts {
             match &mut part {
                 Descriptor::Table(table) => {
+                    crate::ddl::stemmers::adopt(cx, table, then).await?;
                     texts::follow_columns(table, &own, (then, cx.txn.catalog().snapshot()), &oids)?;
                     table.storage_id = fresh_storage(cx, table).await?;
                 }
@@ -62,10 +63,6 @@ pub(super) async fn restore(
     let here = cx.txn.catalog().shared().clone();
     for table in &tables {
         let restored = index::current(cx, oids.of(table.oid))?;
-        if here.captures(&restored) {
-            return Err(SqlError::not_built("RESTORE TABLE of a table that a replication slot would follow")
-                .with_hint("Restore it in another database, and copy its rows."));
-        }
         texts::require_meaning((then, table), (&here, &restored), cx.info)?;
     }
     // The entries of trigram and `citext` indexes follow the locale of the database.

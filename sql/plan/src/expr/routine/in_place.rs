@@ -2,7 +2,8 @@
 //!
 //! A body goes as far as it computes and, if neither it nor a caller is volatile, reads single tables at the query's snapshot.
 //! At anything else the outermost call is aborted, its notices are discarded, and the session restarts it.
-//! A stored expression has no session to do so, and evaluates the queries that read no table itself (`tableless`).
+//! A stored expression has no session to do so, and evaluates the queries that read no table itself (`tableless`). It also
+//! switches to the role and the settings that a function declares.
 
 use super::fragment::EvalMode;
 use super::machine::ITERATIONS_AT_ONCE;
@@ -10,10 +11,13 @@ use super::{Env, Machine, Routine, Rows, Site, Stop, within_fragment};
 use crate::expr::CallContext;
 use parking_lot::Mutex;
 use sql_catalog::cancel::CancelToken;
+use sql_catalog::catalog::FunctionDescriptor;
 use sql_syntax::plpgsql::program::{Command, FragmentId, Op, QuerySource};
+use sql_syntax::words::FunctionLanguage;
 use sql_types::error::Notice;
 use sql_types::types::Datum;
 use sql_types::{Oid, Result, SqlError};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::Relaxed};
 
 /// Iterations of loops and calls that one call may take in place, about a tenth of a second: timers wait for the thread.
@@ -102,6 +106,15 @@ pub(in crate::expr) fn call(
     cx: &CallContext<'_>,
 ) -> Result<Datum> {
     let routine = site.routine(function, types, cx)?.filter(|routine| routine.signature.may_run_in_place);
+    if routine.is_none()
+        && !cx.around.map_or(cx.users.is_some(), |calls| calls.has_session.load(Relaxed))
+        && let Some(function) = cx.catalog.function(function)
+        && function.has_own_session()
+        && function.language != FunctionLanguage::Internal
+        && !function.returns_set
+    {
+        return run_as_declared(function, types, args, cx);
+    }
     if let Some(calls) = cx.around {
         sql_types::stack::check_call()?;
         let Some(routine) = routine else { return Err(calls.give_up()) };
@@ -117,6 +130,35 @@ pub(in crate::expr) fn call(
         }
     }
     Ok(cx.results(function, types, args)?.next().transpose()?.unwrap_or(Datum::Null))
+}
+
+/// Runs a function that has `SET` or `SECURITY DEFINER` where no session can. Its body is bound under other settings than its caller's,
+/// so it has `Calls` of its own, which go on with the caller's budget.
+#[cold]
+fn run_as_declared(
+    function: &FunctionDescriptor,
+    types: &[Oid],
+    args: &[Datum],
+    cx: &CallContext<'_>,
+) -> Result<Datum> {
+    sql_types::stack::check_call()?;
+    let session = Arc::new(cx.session.clone()).of_function(function, cx.catalog)?;
+    let inside = CallContext::new(&session, cx.catalog);
+    let routine = Routine::of(function, types, &inside)?;
+    let mut calls = Calls::new(&routine, cx.around.and_then(|outer| outer.cancel));
+    *calls.has_session.get_mut() = false;
+    *calls.iterations.get_mut() = cx.around.map_or(0, |outer| outer.iterations.load(Relaxed));
+    let result = run(&routine, args, &inside, &calls);
+    cx.session.end_function(&session, function);
+    match cx.around {
+        Some(outer) => {
+            outer.iterations.store(calls.iterations.load(Relaxed), Relaxed);
+            outer.is_given_up.fetch_or(calls.is_given_up(), Relaxed);
+            outer.notices.lock().extend(calls.take_notices());
+        }
+        None => calls.take_notices().into_iter().for_each(|notice| cx.session.effects.add_notice(notice)),
+    }
+    result
 }
 
 fn run(routine: &Routine, args: &[Datum], cx: &CallContext<'_>, calls: &Calls<'_>) -> Result<Datum> {

@@ -8,6 +8,7 @@ use sql_bind::bind::{self, ParamTypes};
 use sql_catalog::ir::{Bound, InsertSource, ModifyKind, OutputColumn};
 use sql_catalog::privilege::disclosure::Source;
 use sql_syntax::{Body, DdlStatement, Explain, ExplainFormat, Statement};
+use sql_types::memory::count_allocated;
 use sql_types::types::TypeRef;
 use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
@@ -51,7 +52,8 @@ impl ExplainPlan {
             }
             _ => (&explain.statement, None),
         };
-        let mut plan = prepare_with(cx, statement, types.clone())?;
+        let (plan, planning_bytes) = count_allocated(|| prepare_with(cx, statement, types.clone()));
+        let mut plan = plan?;
         // A new table is filled by an INSERT, which streams whatever it can.
         if let Some(source) = plan.query().filter(|_| creation.is_some())
             && let Some(select) = plan_select(&source.query, &cx.catalog)?
@@ -76,7 +78,7 @@ impl ExplainPlan {
             return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
         }
         let origin = Some(Arc::new((explain.clone(), types)));
-        Ok(ExplainPlan { creation, follow, origin, planning: begun.elapsed(), ..explained })
+        Ok(ExplainPlan { creation, follow, origin, planning: begun.elapsed(), planning_bytes, ..explained })
     }
 
     /// For a plan that has been made of `statement` already.
@@ -135,6 +137,7 @@ impl ExplainPlan {
             follow,
             origin,
             planning,
+            planning_bytes: 0,
         })
     }
 }

@@ -3,21 +3,25 @@
 use sql_catalog::catalog::NotNull;
 use sql_catalog::catalog::builtin::Row;
 use sql_catalog::catalog::builtin::value::{name, optional, yes};
-use sql_catalog::catalog::{ForeignKey, IndexDescriptor, ReferentialAction, TableDescriptor};
+use sql_catalog::catalog::{
+    CheckConstraint, ForeignKey, IndexDescriptor, ReferentialAction, TableDescriptor,
+};
 use sql_syntax::words::Deferral;
 use sql_types::types::Datum;
 use sql_types::{Oid, Result};
+use std::collections::BTreeSet;
 
+use super::types::all_domains;
 use super::{all_tables, database, owns, sees_constraints};
 use crate::pgcatalog::CatalogCx;
-use crate::pgcatalog::deparse::{self, Constraint};
+use crate::pgcatalog::deparse;
 use crate::pgcatalog::expression::{self, StoredExprKind, Style};
 
 /// What PostgreSQL 15 names a NOT NULL here: it is no constraint of its own.
-fn not_null_name(cx: &CatalogCx<'_>, table: &TableDescriptor, not_null: &NotNull<'_>) -> Datum {
+fn not_null_name(cx: &CatalogCx<'_>, table: &TableDescriptor, not_null: &NotNull<'_>) -> String {
     match cx.session.behavior().has_not_null_constraints {
-        true => name(&not_null.name),
-        false => name(format!("{}_{}_{}_not_null", table.schema, table.oid, not_null.column.number)),
+        true => not_null.name.clone(),
+        false => format!("{}_{}_{}_not_null", table.schema, table.oid, not_null.column.number),
     }
 }
 
@@ -80,7 +84,7 @@ pub(in crate::pgcatalog) fn table_constraints(cx: &CatalogCx<'_>) -> Result<Vec<
             add(name(&check.name), "CHECK", (false, false), !check.not_enforced, Datum::Null);
         }
         for not_null in cx.catalog.not_nulls(table) {
-            add(not_null_name(cx, table, &not_null), "CHECK", (false, false), true, Datum::Null);
+            add(name(not_null_name(cx, table, &not_null)), "CHECK", (false, false), true, Datum::Null);
         }
     }
     Ok(rows)
@@ -147,6 +151,11 @@ pub(in crate::pgcatalog) fn constraint_column_usage(cx: &CatalogCx<'_>) -> Resul
         for check in &table.checks {
             let read = expression::bound(&cx.names(), table, StoredExprKind::Predicate, &check.expr)?;
             add(table, &expression::columns_read(&read), &check.name);
+        }
+        if cx.session.behavior().has_not_null_constraints {
+            for not_null in cx.catalog.not_nulls(table) {
+                add(table, &[not_null.column.number], &not_null.name);
+            }
         }
         for key in &table.foreign_keys {
             if let Some(parent) = cx.catalog.table(key.referenced_table) {
@@ -216,18 +225,35 @@ pub(in crate::pgcatalog) fn referential_constraints(cx: &CatalogCx<'_>) -> Resul
 }
 
 pub(in crate::pgcatalog) fn check_constraints(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
-    let names = cx.names();
-    let mut rows = Vec::new();
+    let (names, behavior) = (cx.names(), cx.session.behavior());
+    let clause = |condition: String, check: &CheckConstraint| match behavior.shows_bare_check_clauses {
+        true => condition,
+        false => deparse::checked(condition, check).replacen("CHECK ", "", 1),
+    };
+    let mut all = Vec::new();
     for table in all_tables(cx).into_iter().filter(|t| owns(cx, t.owner)) {
         for check in &table.checks {
-            let definition = deparse::constraint(&names, &Constraint::Check(table, check), Style::Plain);
-            let clause = definition.strip_prefix("CHECK ").unwrap_or(&definition);
-            rows.push(vec![database(cx), schema(cx, table), name(&check.name), name(clause)]);
+            let condition =
+                expression::shown(&names, table, StoredExprKind::Predicate, &check.expr, Style::Plain);
+            all.push((table.schema, check.name.clone(), clause(condition, check)));
         }
         for not_null in cx.catalog.not_nulls(table) {
-            let clause = name(format!("{} IS NOT NULL", not_null.column.name));
-            rows.push(vec![database(cx), schema(cx, table), not_null_name(cx, table, &not_null), clause]);
+            let clause = format!("{} IS NOT NULL", not_null.column.name);
+            all.push((table.schema, not_null_name(cx, table, &not_null), clause));
         }
     }
-    Ok(rows)
+    for (ty, domain) in all_domains(cx).into_iter().filter(|(ty, _)| owns(cx, ty.owner)) {
+        for check in &domain.checks {
+            let condition = expression::domain_check(&names, domain, &check.expr, Style::Plain);
+            all.push((ty.schema, check.name.clone(), clause(condition, check)));
+        }
+        let not_null = domain.not_null_constraint(&ty.name).filter(|_| behavior.has_not_null_constraints);
+        all.extend(not_null.map(|constraint| (ty.schema, constraint, "VALUE IS NOT NULL".to_owned())));
+    }
+    let mut seen = BTreeSet::new();
+    all.retain(|row| behavior.shows_bare_check_clauses || seen.insert(row.clone()));
+    let row = |(schema, constraint, clause): (Oid, String, String)| {
+        vec![database(cx), optional(names.schema(schema)), name(constraint), name(clause)]
+    };
+    Ok(all.into_iter().map(row).collect())
 }

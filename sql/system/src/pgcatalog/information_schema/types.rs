@@ -12,7 +12,7 @@ use super::columns::described;
 use super::{all_tables, database, own_views, owns};
 use crate::pgcatalog::{CatalogCx, expression, types};
 
-fn all_domains<'a>(cx: &CatalogCx<'a>) -> Vec<(&'a TypeDescriptor, &'a Domain)> {
+pub(super) fn all_domains<'a>(cx: &CatalogCx<'a>) -> Vec<(&'a TypeDescriptor, &'a Domain)> {
     cx.all(|d| match d {
         Descriptor::Type(ty) => match &ty.definition {
             TypeDefinition::Domain(domain) => Some((ty, domain)),
@@ -52,11 +52,13 @@ pub(in crate::pgcatalog) fn domain_constraints(view: &VirtualTable, cx: &Catalog
     let mut rows = vec![];
     for (ty, domain) in all_domains(cx).into_iter().filter(|(ty, _)| owns(cx, ty.owner)) {
         let schema = || optional(names.schema(ty.schema));
-        for check in &domain.checks {
+        let not_null =
+            domain.not_null_constraint(&ty.name).filter(|_| cx.session.behavior().has_not_null_constraints);
+        for constraint in domain.checks.iter().map(|check| &check.name).chain(&not_null) {
             let known = [
                 ("constraint_catalog", database(cx)),
                 ("constraint_schema", schema()),
-                ("constraint_name", name(&check.name)),
+                ("constraint_name", name(constraint)),
                 ("domain_catalog", database(cx)),
                 ("domain_schema", schema()),
                 ("domain_name", name(&ty.name)),
