@@ -114,11 +114,14 @@ impl Vector {
             && arrow_type(returns) == arrow_type(self.row.ret)
     }
 
-    /// Whether this collation of an argument changes the result. Vectorized patterns know only the letters of the database.
+    /// Whether this collation of an argument changes the result. Vectorized patterns know only the letters of the database,
+    /// and vectorized searches compare bytes.
     pub(super) fn depends_on(&self, collation: Oid, catalog: &CatalogSnapshot) -> bool {
         let own = catalog.locale().collation().ctype;
-        catalog.collation(collation).is_some_and(|it| it.ctype != own || !it.deterministic)
-            && sql_functions::regexp::takes_pattern(self.row)
+        catalog.collation(collation).is_some_and(|it| match self.row.src {
+            "textpos" | "replace_text" | "split_part" => !it.deterministic,
+            _ => it.ctype != own && sql_functions::regexp::takes_pattern(self.row),
+        })
     }
 
     /// The function in a plan of DataFusion.
