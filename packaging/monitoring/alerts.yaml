@@ -114,6 +114,14 @@ groups:
         annotations:
           summary: "The replication slot {{ $labels.slot }} is lost, so its consumer gets no more changes."
           action: "Drop the slot, create a new one, and copy the tables again."
+      - alert: PhantomDBFallbackStopped
+        expr: "max by (job, phantomdb_cluster, slot) (phantomdb_check_findings{check=\"fallback_stopped\"}) > 0"
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The fallback of slot {{ $labels.slot }} has stopped, so the old server lacks changes."
+          action: "The old server's log has the cause. Remove that, or give up the fallback with `phantomdb import --detach`."
       - alert: PhantomDBDiskAlmostFull
         expr: "phantomdb_check_findings{check=\"disk_almost_full\"} > 0"
         for: 5m

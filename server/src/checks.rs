@@ -4,10 +4,12 @@
 //! The `checker` of a node gathers `facts`, each through a `probe` that bounds the wait for it and shares the work among callers.
 //! `trends` remembers the counters of the last hours. The `list` names each check, and its pure function in `rules` turns the facts
 //! into findings. Every node runs the checks of its own machine, and the meta leader also runs those of the cluster.
+//! `fallback` remembers how long the old server of an import has been behind.
 //! For SQL, `report` merges the answers of all nodes, and leaves out what the role may not see.
 
 mod checker;
 mod facts;
+mod fallback;
 mod list;
 mod probe;
 mod report;

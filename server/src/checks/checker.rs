@@ -2,6 +2,7 @@
 
 use super::facts::{self, ClusterState, Database, Facts, FailingSubscription, MAX_FINDINGS, Machine};
 use super::facts::{OpenTransaction, Sequence, Slot};
+use super::fallback::Waits;
 use super::list::{CHECKS, Check, Scope};
 use super::probe::{Demand, Probe};
 use super::trends::{self, Counters, SAMPLE_INTERVAL, Trends};
@@ -34,6 +35,7 @@ pub(crate) struct Checker {
     role: Weak<Role>,
     runtime: Handle,
     trends: Arc<Mutex<Trends>>,
+    fallbacks: Arc<Mutex<Waits>>,
     probes: Probes,
 }
 
@@ -55,6 +57,7 @@ impl Checker {
             role,
             runtime: Handle::current(),
             trends: Arc::default(),
+            fallbacks: Arc::default(),
             probes: Probes::default(),
         })
     }
@@ -112,7 +115,7 @@ impl Checker {
             machine,
             probes.cluster.read(demand, blocking(move || facts::cluster(&role, &services))),
             probes.sessions.read(demand, blocking(move || facts::sessions(&leading))),
-            probes.slots.read(demand, stored(sql.clone(), facts::slots(sql.clone()))),
+            probes.slots.read(demand, stored(sql.clone(), facts::slots(sql.clone(), self.fallbacks.clone()))),
             probes.sagas.read(demand, stored(sql.clone(), facts::sagas(sql.clone()))),
             probes.subscriptions.read(demand, stored(sql.clone(), facts::subscriptions(sql.clone()))),
             probes.sequences.read(demand, stored(sql.clone(), facts::sequences(sql.clone()))),

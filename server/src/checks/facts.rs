@@ -1,5 +1,6 @@
 //! What the checks judge, and how it is measured. Nothing here writes, and nothing scans a user's table.
 
+use super::fallback::{Stop, Waits};
 use super::probe::Fact;
 use super::trends::{self, Counters, Recent, Trends};
 use crate::machine;
@@ -89,6 +90,8 @@ pub(super) struct Slot {
     pub(super) is_lost: bool,
     /// The part of its limit that it retains, unless that could not be measured.
     pub(super) share: Option<f64>,
+    /// It is set if the slot belongs to a fallback that has stopped.
+    pub(super) fallback_stop: Option<Stop>,
 }
 
 #[derive(Clone)]
@@ -200,7 +203,7 @@ pub(super) fn sessions(leading: &Services) -> Result<Vec<OpenTransaction>> {
     Ok(open)
 }
 
-pub(super) async fn slots(node: Arc<SqlNode>) -> Result<Vec<Slot>> {
+pub(super) async fn slots(node: Arc<SqlNode>, waits: Arc<Mutex<Waits>>) -> Result<Vec<Slot>> {
     let mut stored = node.slots().await?;
     stored.retain(|slot| !node.is_obsolete_slot(slot));
     // The default limit depends on the size of the disk, and a query of that may block.
@@ -216,7 +219,9 @@ pub(super) async fn slots(node: Arc<SqlNode>) -> Result<Vec<Slot>> {
                 tokio::time::timeout_at(deadline, node.retained_bytes(&slot)).await.ok().and_then(Result::ok)
             }
         };
+        let fallback_stop = waits.lock().stop_of(&node, &slot);
         slots.push(Slot {
+            fallback_stop,
             name: slot.name,
             is_lost,
             share: retained.map(|bytes| bytes as f64 / limit.max(1) as f64),

@@ -362,6 +362,17 @@ pub static CHECKS: &[Check] = &[
         rule: rules::slot_lags,
     },
     Check {
+        name: "fallback_stopped",
+        topic: "slots",
+        level: Level::Problem,
+        scope: Scope::Cluster,
+        audience: Audience::Everyone,
+        label: Some("slot"),
+        condition: "The old server of an import with `--keep-fallback` is not connected, or has confirmed no change for 5 minutes.",
+        advice: "The old server's log has the cause. Remove that, or give up the fallback with `phantomdb import --detach`.",
+        rule: rules::fallback_stopped,
+    },
+    Check {
         name: "subscription_failing",
         topic: "subscriptions",
         level: Level::Problem,

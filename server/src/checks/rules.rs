@@ -1,6 +1,7 @@
 //! The conditions and thresholds of the checks. Each function is pure, and is named like its check in `list`.
 
 use super::facts::{Database, Facts, Machine, UNMET};
+use super::fallback::Stop;
 use cluster::latency::bucket;
 use cluster::proto::history::Finding;
 use sql::Oid;
@@ -312,6 +313,18 @@ pub(super) fn slot_lags(facts: &Facts) -> Verdict {
         }
     }
     Ok(lagging)
+}
+
+pub(super) fn fallback_stopped(facts: &Facts) -> Verdict {
+    let slots = facts.slots.clone()?;
+    let stopped = slots.iter().filter_map(|slot| {
+        let state = match slot.fallback_stop? {
+            Stop::Disconnected => "is not connected".to_owned(),
+            Stop::Unconfirmed(time) => format!("has confirmed nothing for {}", span(time)),
+        };
+        Some(labeled(&slot.name, format!("the fallback of slot {} {state}", slot.name)))
+    });
+    Ok(stopped.collect())
 }
 
 pub(super) fn subscription_failing(facts: &Facts) -> Verdict {

@@ -175,6 +175,13 @@ const ALERTS: &[Alert] = &[
         summary: "The replication slot {{ $labels.slot }} is lost, so its consumer gets no more changes.",
     },
     Alert {
+        name: "FallbackStopped",
+        severity: CRITICAL,
+        cause: Cause::InCluster("fallback_stopped"),
+        lasts: "5m",
+        summary: "The fallback of slot {{ $labels.slot }} has stopped, so the old server lacks changes.",
+    },
+    Alert {
         name: "DiskAlmostFull",
         severity: CRITICAL,
         cause: Cause::OnInstance("disk_almost_full"),
