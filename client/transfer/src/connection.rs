@@ -230,6 +230,8 @@ pub struct Conninfo {
     pub with_password: String,
     pub without_password: String,
     pub password: Option<String>,
+    /// These are the hosts with their ports. There are none if `hostaddr` replaces the lookup of their names.
+    pub hosts: Vec<(String, u16)>,
 }
 
 /// A session with blocking calls, for a thread outside the runtime.

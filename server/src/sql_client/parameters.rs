@@ -190,7 +190,9 @@ impl Parameters {
         let pairs = self.keywords.iter().map(|(keyword, value)| (keyword.as_str(), value.as_str()));
         let with_password =
             conninfo::write(pairs.clone().chain(password.as_deref().map(|text| ("password", text))));
-        Conninfo { with_password, without_password: conninfo::write(pairs), password }
+        let named = self.hosts().into_iter().flatten().filter(|_| self.get("hostaddr").is_none());
+        let hosts = named.map(|host| (host.name, host.port)).collect();
+        Conninfo { with_password, without_password: conninfo::write(pairs), password, hosts }
     }
 
     /// Returns the driver's configuration for one host, without `sslmode`. The driver refuses unknown keywords by name.

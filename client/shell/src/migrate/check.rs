@@ -1,12 +1,31 @@
 //! Finds problems, which prevent an import, and differences that deserve a warning.
+//!
+//! The `trial` creates the schema in a transaction that it rolls back, and prepares the source's `statements` there.
+
+mod statements;
+mod trial;
 
 use super::schema::Schema;
 use super::server::Server;
-use super::tables::{self, IN_EXTENSION, Name, RELATIONS, Tables};
+use super::tables::{self, Name, RELATIONS, Tables};
 use crate::Client;
 use crate::print::{count, say};
 use std::collections::HashMap;
 use transfer::{Error, Result};
+use trial::Trial;
+
+/// These extensions only look into PostgreSQL's pages, buffers and WAL, so no application's data depends on them.
+const INSPECTING_EXTENSIONS: [&str; 9] = [
+    "amcheck",
+    "pageinspect",
+    "pg_buffercache",
+    "pg_freespacemap",
+    "pg_logicalinspect",
+    "pg_visibility",
+    "pg_walinspect",
+    "pgrowlocks",
+    "pgstattuple",
+];
 
 const SERVER_PROBLEMS: &str = "SELECT message FROM (VALUES
     (current_setting('wal_level') <> 'logical', 'the source needs wal_level = logical, and a restart'),
@@ -35,32 +54,20 @@ const TABLE_PROBLEMS: [(&str, &str); 4] = [
     ("row_security_active(c.oid)", "hides rows from the role on the source, which needs BYPASSRLS"),
 ];
 
-/// Each is a condition on a relation `c`, and what to say about it.
-const RELATION_WARNINGS: [(&str, &str); 3] = [
-    ("relkind = 'r' AND relpersistence = 'u'", "is unlogged, so its rows are not imported"),
-    (
-        "c.oid IN (SELECT tgrelid FROM pg_trigger WHERE tgenabled IN ('A', 'R'))",
-        "has a trigger that is enabled for replicas, which fires again for the imported rows",
-    ),
-    (
-        "relkind = 'i' AND relam NOT IN (SELECT oid FROM pg_am WHERE amname IN ('btree', 'hash', 'gin'))",
-        "has an index method that serves fewer types and operators here",
-    ),
-];
-
-const LOCALE: &str = "SELECT format('LC_COLLATE %L LC_CTYPE %L', datcollate, datctype) || CASE j ->> 'datlocprovider'
-      WHEN 'i' THEN format(' LOCALE_PROVIDER icu ICU_LOCALE %L', coalesce(j ->> 'datlocale', j ->> 'daticulocale'))
-      WHEN 'b' THEN format(' LOCALE_PROVIDER builtin BUILTIN_LOCALE %L', j ->> 'datlocale') ELSE '' END
-    FROM (SELECT datcollate, datctype, to_jsonb(d) AS j FROM pg_database d WHERE datname = current_database()) AS db";
+const HAS_REPLICA_TRIGGER: &str = "c.oid IN (SELECT tgrelid FROM pg_trigger WHERE tgenabled IN ('A', 'R'))";
 const LIBC_LOCALES: &str = "SELECT name FROM (
       SELECT datcollate::text FROM pg_database d
         WHERE datname = current_database() AND coalesce(to_jsonb(d) ->> 'datlocprovider', 'c') = 'c'
       UNION SELECT collcollate::text FROM pg_collation
         WHERE collprovider = 'c' AND oid IN (SELECT attcollation FROM pg_attribute)
     ) AS used (name) WHERE name !~ '^(C|POSIX)([.]|$)' ORDER BY 1";
-const DATABASE_SETTINGS: &str =
-    "SELECT DISTINCT split_part(unnest(setconfig), '=', 1) FROM pg_db_role_setting
-    WHERE setdatabase = (SELECT oid FROM pg_database WHERE datname = current_database()) ORDER BY 1";
+
+/// Whether a statement of `pg_dump` belongs to an extension that the import leaves out.
+pub(super) fn is_left_out(sql: &str) -> bool {
+    let starts = ["CREATE EXTENSION IF NOT EXISTS ", "COMMENT ON EXTENSION "];
+    let name = starts.iter().find_map(|start| sql.strip_prefix(start)?.split([' ', ';']).next());
+    name.is_some_and(|name| INSPECTING_EXTENSIONS.contains(&name))
+}
 
 /// Prints the findings, and returns the number of problems. `tables` are the source's.
 pub(super) fn run(
@@ -70,18 +77,24 @@ pub(super) fn run(
     schema: &Schema,
     tables: &Tables,
 ) -> Result<u64> {
-    let mut warnings = differences(source, target)?;
+    let mut warnings = differences(source)?;
     let mut problems = source.column(SERVER_PROBLEMS)?;
     problems.extend(source.replication_session(client).err().map(|error| error.to_string()));
     // The copy empties a table when it starts again, so it must never get one that was there before.
     if let Some(name) = tables::list(target)?.keys().find(|name| tables.contains_key(*name)) {
         problems.push(format!("PhantomDB already has table {name}; import into a new database"));
     } else {
-        let (created, failures) = schema.try_out(target)?;
+        let Trial { created, failures, warnings: found } = trial::run(schema, source, target)?;
+        warnings.extend(found);
         problems.extend(describe(&failures));
         problems.extend(table_problems(source, &created)?);
         let left_out = tables.keys().filter(|name| failures.is_empty() && !created.contains_key(*name));
         warnings.extend(left_out.map(|name| format!("{name} is not in the schema, and is left out")));
+    }
+    for name in source.column("SELECT extname FROM pg_extension ORDER BY 1")? {
+        if INSPECTING_EXTENSIONS.contains(&name.as_str()) {
+            say(&format!("extension {name} only inspects PostgreSQL's storage, and is left out"))?;
+        }
     }
     warnings.iter().try_for_each(|text| say(&format!("warning: {text}")))?;
     problems.iter().try_for_each(|text| say(&format!("problem: {text}")))?;
@@ -118,33 +131,15 @@ fn describe(failures: &[(&str, Error)]) -> Vec<String> {
     described.collect()
 }
 
-fn differences(source: &mut Server, target: &mut Server) -> Result<Vec<String>> {
+fn differences(source: &mut Server) -> Result<Vec<String>> {
     let mut warnings = vec![];
-    let (theirs, ours) = (source.value(LOCALE)?, target.value(LOCALE)?);
-    let normalized = |locale: &str| locale.to_lowercase().replace("utf-8", "utf8");
-    if normalized(&theirs) != normalized(&ours) {
-        warnings.push(format!(
-            "the order or the case of text differs unless you create the database with {theirs}"
-        ));
-    }
     for locale in source.column(LIBC_LOCALES)? {
         warnings.push(format!("the order of locale {locale} is close to the C library's, but not equal"));
     }
-    let ours = target.column(DATABASE_SETTINGS)?;
-    for setting in source.column(DATABASE_SETTINGS)?.iter().filter(|name| !ours.contains(name)) {
-        warnings.push(format!("the database's setting {setting} is not imported"));
-    }
-    if source.exists("pg_database WHERE datname = current_database() AND datacl IS NOT NULL")? {
-        warnings.push("privileges on the database itself are not imported".to_owned());
-    }
-    if source.exists("pg_largeobject_metadata")? {
-        warnings.push("large objects are not imported".to_owned());
-    }
-    for name in relations(source, &format!("relkind = 'r' AND {IN_EXTENSION}"))? {
-        warnings.push(format!("{name} belongs to an extension, so its rows are not imported"));
-    }
-    for (condition, text) in RELATION_WARNINGS {
-        warnings.extend(relations(source, condition)?.iter().map(|name| format!("{name} {text}")));
+    for name in relations(source, HAS_REPLICA_TRIGGER)? {
+        warnings.push(format!(
+            "{name} has a trigger that is enabled for replicas, which fires again for the imported rows"
+        ));
     }
     Ok(warnings)
 }
