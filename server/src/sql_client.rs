@@ -43,7 +43,7 @@ pub(crate) fn run(
     let runtime = runtime.map_err(|error| format!("cannot start the runtime: {error}"))?;
     let exit = shell::Client::run(command, runtime.handle().clone(), &|login| {
         let parameters = resolve(server, &format!("phantomdb {name}"), login)?;
-        let (Session { wire, cancel_request }, endpoint) = runtime.block_on(try_hosts(&parameters))?;
+        let (Session { wire, cancel_request, .. }, endpoint) = runtime.block_on(try_hosts(&parameters))?;
         let conninfo = parameters.into_conninfo(&endpoint.config);
         let handle = runtime.handle().clone();
         // A request that fails is repeated for as long as the statement runs.

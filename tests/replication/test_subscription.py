@@ -88,6 +88,17 @@ class Changes(SubscriberCase):
         self.assert_follows("t", "child", "(SELECT last_value, is_called FROM child_id_seq)")
         self.assertEqual(self.target.sql("TABLE fired"), [("replica",)] * 3)
 
+    def test_nothing_forbids_a_truncate(self):
+        self.both(f"""{KEYED}; CREATE TABLE parts (id int PRIMARY KEY REFERENCES t) PARTITION BY RANGE (id);
+            CREATE TABLE part PARTITION OF parts DEFAULT; CREATE TABLE ranked (id int PRIMARY KEY, n int UNIQUE DEFERRABLE)""")
+        self.source.sql("INSERT INTO t VALUES (1); INSERT INTO parts VALUES (1); INSERT INTO ranked VALUES (1, 1), (2, 2)")
+        self.subscribe()
+        self.assert_follows("parts")
+        self.source.sql(
+            "UPDATE ranked SET n = n + 1; SET CONSTRAINTS ALL IMMEDIATE; TRUNCATE t, parts, ranked; INSERT INTO t VALUES (2)"
+        )
+        self.assert_follows("t", "parts", "ranked")
+
     def test_filters_partitions_and_other_columns(self):
         self.both("""CREATE TABLE parts (id int PRIMARY KEY) PARTITION BY RANGE (id);
             CREATE TABLE low PARTITION OF parts FOR VALUES FROM (0) TO (10); CREATE TABLE high PARTITION OF parts DEFAULT;

@@ -17,6 +17,7 @@ const MAX_STARTUP_MESSAGE_BYTES: usize = 1 << 20;
 pub(super) struct Session {
     pub(super) wire: Wire,
     pub(super) cancel_request: BytesMut,
+    pub(super) has_used_password: bool,
 }
 
 impl Session {
@@ -58,7 +59,7 @@ impl Session {
             parameters.into_iter().filter_map(|(name, value)| Some((name, value?))),
             &mut wire.output,
         )?;
-        authenticate(&mut wire, config, channel.binding).await?;
+        let has_used_password = authenticate(&mut wire, config, channel.binding).await?;
         loop {
             match receive(&mut wire).await? {
                 Message::BackendKeyData(key) => {
@@ -76,7 +77,7 @@ impl Session {
             }
         }
         wire.max_message_bytes = max_message_bytes;
-        Ok(Session { wire, cancel_request })
+        Ok(Session { wire, cancel_request, has_used_password })
     }
 }
 
@@ -91,7 +92,8 @@ fn unexpected() -> Error {
     Error::connection("the server's authentication method is not supported")
 }
 
-async fn authenticate(wire: &mut Wire, config: &Config, binding: Option<Vec<u8>>) -> Result<()> {
+/// Returns whether the server has asked for the password.
+async fn authenticate(wire: &mut Wire, config: &Config, binding: Option<Vec<u8>>) -> Result<bool> {
     let password = config.get_password().ok_or_else(|| Error::connection(shell::PASSWORD_MISSING));
     let binding = binding.filter(|_| config.get_channel_binding() != ChannelBinding::Disable);
     let request = receive(wire).await?;
@@ -107,7 +109,7 @@ async fn authenticate(wire: &mut Wire, config: &Config, binding: Option<Vec<u8>>
         _ if config.get_channel_binding() == ChannelBinding::Require => {
             return Err(Error::connection("the server did not use channel binding"));
         }
-        (Message::AuthenticationOk, _) => return Ok(()),
+        (Message::AuthenticationOk, _) => return Ok(false),
         (Message::AuthenticationSasl(_), binding) => {
             // A server that did offer binding learns from this that its offer was removed on the way.
             let unused = if binding.is_some() {
@@ -126,7 +128,7 @@ async fn authenticate(wire: &mut Wire, config: &Config, binding: Option<Vec<u8>>
         }
         _ => return Err(unexpected()),
     }
-    if matches!(receive(wire).await?, Message::AuthenticationOk) { Ok(()) } else { Err(unexpected()) }
+    if matches!(receive(wire).await?, Message::AuthenticationOk) { Ok(true) } else { Err(unexpected()) }
 }
 
 async fn scram(wire: &mut Wire, mechanism: &str, mut exchange: ScramSha256) -> Result<()> {

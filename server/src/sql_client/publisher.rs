@@ -8,7 +8,7 @@ use futures::future::BoxFuture;
 use postgres_protocol::message::backend::Message;
 use sql::catalog::ConnectionString;
 use sql::error::Fields;
-use sql::node::{ConnectionMode, PublisherConnection, PublisherConnector, TextRows};
+use sql::node::{ConnectionMode, PasswordUse, PublisherConnection, PublisherConnector, TextRows};
 use sql::{Result, SqlError, SqlState};
 use std::pin::pin;
 use std::task::{Context, Poll, ready};
@@ -75,8 +75,18 @@ impl PublisherConnector for Publishers {
         to: &ConnectionString,
         application: &str,
         mode: ConnectionMode,
+        password: PasswordUse,
     ) -> BoxFuture<'static, Result<Box<dyn PublisherConnection>>> {
-        let opened = self.runtime.spawn(open(parameters(&to.secret, application), mode));
+        let parameters = parameters(&to.secret, application).and_then(|it| {
+            // The password of a service or of a password file is the server's own.
+            let has_own = to.has_password() && it.get("password").is_some();
+            if has_own || password == PasswordUse::Optional {
+                Ok(it)
+            } else {
+                Err(ConnectionString::lacks_password())
+            }
+        });
+        let opened = self.runtime.spawn(open(parameters, mode, password));
         let max_message_bytes = self.max_message_bytes;
         Box::pin(async move {
             let mut wire = opened.await.map_err(|error| SqlError::internal(error.to_string()))??;
@@ -86,15 +96,21 @@ impl PublisherConnector for Publishers {
     }
 }
 
-async fn open(parameters: Result<Parameters>, mode: ConnectionMode) -> Result<Wire> {
+async fn open(parameters: Result<Parameters>, mode: ConnectionMode, password: PasswordUse) -> Result<Wire> {
     let mut parameters = parameters?;
     if mode == ConnectionMode::Replication {
         parameters.set_default("replication", "database");
     }
-    try_hosts(&parameters).await.map(|(session, _)| session.wire).map_err(|error| {
+    let (session, _) = try_hosts(&parameters).await.map_err(|error| {
         let why = error.message.trim_start_matches("cannot connect: ");
         SqlError::new(SqlState::CONNECTION_FAILURE, format!("could not connect to the publisher: {why}"))
-    })
+    })?;
+    if password == PasswordUse::Required && !session.has_used_password {
+        return Err(ConnectionString::lacks_password()
+            .with_detail("Non-superuser cannot connect if the server does not request a password.")
+            .with_hint("Target server's authentication method must be changed, or set password_required=false in the subscription parameters."));
+    }
+    Ok(session.wire)
 }
 
 fn failed(error: transfer::Error) -> SqlError {

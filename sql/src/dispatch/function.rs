@@ -83,6 +83,9 @@ pub(crate) async fn call_function(
     if function.uses_slots() {
         return replication::functions::call(function, &args, cx).await.map(stored);
     }
+    if function.uses_origins() {
+        return sql_runtime::access::subscription::call(function, &args, cx).await.map(all);
+    }
     if function.considers_indexes() {
         return advice::call(function, &args, cx).map(all);
     }

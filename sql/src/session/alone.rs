@@ -151,6 +151,7 @@ impl Session {
         let info = &self.info;
         !self.entry.handle.is_terminated()
             && self.settings.live().version == settings
+            && info.locks.origin.lock().is_none()
             && info.temporary_schema(&info.catalog).is_none()
     }
 }

@@ -182,7 +182,7 @@ impl Session {
     }
 
     /// Runs the deferred constraint checks.
-    async fn check_deferred(&mut self) -> Result<()> {
+    pub(super) async fn check_deferred(&mut self) -> Result<()> {
         // Rarely needed work is boxed, to keep the future of every commit small.
         if self.txn.handle.as_ref().is_some_and(|handle| handle.constraints.has_waiting()) {
             self.run_deferred_checks().await?;
@@ -222,6 +222,7 @@ impl Session {
             self.rollback();
             self.measure_session();
             self.locks().temporary_slots.lock().clear();
+            *self.locks().origin.lock() = None;
             let database = self.info.database;
             let Some(catalog) = self.node.catalog.snapshot(database) else { return };
             if let Some(schema) = self.info.temporary_schema(&catalog) {

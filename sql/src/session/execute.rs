@@ -362,6 +362,8 @@ impl Session {
             Effect::Sagas => self.txn.deferred.push(Deferred::Sagas),
             Effect::Listen(channel) => self.txn.deferred.push(Deferred::Listen(channel)),
             Effect::Unlisten(channel) => self.txn.deferred.push(Deferred::Unlisten(channel)),
+            // An owner's code must not change how later statements run for other roles.
+            Effect::Setting(_) if self.acts_for.is_some() => {}
             Effect::Setting(change) => {
                 let value = (!change.resets).then_some(change.value.as_str());
                 if !self.set_special(&change.name, value, change.local)? {

@@ -62,6 +62,8 @@ pub struct Session {
     pub(super) node: Arc<SqlNode>,
     pub(super) entry: SessionEntry,
     pub(super) roles: Roles,
+    /// The statements of an internal session run as this owner, in a security-restricted operation. See `act_for`.
+    pub(super) acts_for: Option<Oid>,
     pub(super) settings: Settings,
     /// The version of the operator's defaults in use. `None` for an internal session, to which they do not apply.
     pub(super) defaults_seen: Option<u64>,
@@ -160,6 +162,7 @@ impl Session {
             node: start.node,
             entry: start.entry,
             roles: Roles::new(start.role, &info.session_role_name),
+            acts_for: None,
             settings,
             defaults_seen,
             txn: SessionTxn::default(),
@@ -266,7 +269,8 @@ impl Session {
             None => self.newest_catalog()?.clone(),
         };
         let acting = self.acting(&catalog);
-        self.info = Arc::new(SessionInfo {
+        let info = SessionInfo {
+            security_context: SecurityContext::Session,
             search_path: usable_schemas(
                 &catalog,
                 &self.settings.live().search_path,
@@ -288,11 +292,27 @@ impl Session {
             settings: self.settings.picture(),
             origins: self.settings.origins(),
             ..SessionInfo::clone(&self.info)
+        };
+        self.info = Arc::new(match self.acts_for {
+            Some(owner) => info.acting_as(&info.catalog, owner, SecurityContext::Delegated),
+            None => info,
         });
         self.info_key = key;
         self.info.locks.identity.acts_as(self.info.role);
         self.entry.handle.activity.lock().application_name = self.info.application_name().to_owned();
         Ok(())
+    }
+
+    /// Runs the next statements as an owner, or as the session's role again. Deferred checks can run an owner's code, so those
+    /// that wait run first.
+    pub(crate) async fn act_for(&mut self, owner: Option<Oid>) -> Result<()> {
+        if owner == self.acts_for {
+            return Ok(());
+        }
+        self.check_deferred().await?;
+        self.info.effects.take().into_iter().try_for_each(|effect| self.apply(effect))?;
+        (self.acts_for, self.info_key.0) = (owner, u64::MAX);
+        self.refresh_info()
     }
 
     /// DISCARD SEQUENCES: `currval` and `lastval` know nothing any more.

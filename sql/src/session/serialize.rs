@@ -256,6 +256,7 @@ impl Session {
             || self.locks().holds_any()
             || self.is_walsender()
             || !self.locks().temporary_slots.lock().is_empty()
+            || self.locks().origin.lock().is_some()
             || self.info.random.is_seeded()
             || !self.info.objects.hypothetical_indexes.lock().is_empty()
             || self.has_temporary_objects()

@@ -7,12 +7,14 @@ use super::target::Target;
 use crate::session::Prepared;
 use rustc_hash::FxHashMap;
 use sql_catalog::catalog::CatalogSnapshot;
+use sql_ddl::ddl;
 use sql_plan::expr::CallContext;
 use sql_runtime::access::subscription::progress::{TableProgress, TableState};
 use sql_state::info::SessionInfo;
 use sql_types::types::text::check_utf8;
 use sql_types::types::{Datum, TypeRef};
 use sql_types::{Oid, Result, SqlError, SqlState};
+use std::collections::BTreeMap;
 use std::collections::hash_map::Entry;
 use std::sync::Arc;
 use storage::Ts;
@@ -93,6 +95,7 @@ impl Applier {
             return Ok(());
         }
         check(change, relation)?;
+        local.act_for(table, &catalog).await?;
         let target = match self.targets.entry(change.relation) {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(place) => place.insert(Target::new(relation, table, &catalog)?),
@@ -116,7 +119,8 @@ impl Applier {
         Ok(())
     }
 
-    /// As in PostgreSQL, it does not cascade to tables that the publisher has not named.
+    /// It empties only the tables that the publisher has named, whatever refers to them. A partitioned table with a foreign key is
+    /// not among them if its partitions are published.
     pub(super) async fn truncate(
         &mut self,
         local: &mut LocalSession,
@@ -125,28 +129,40 @@ impl Applier {
         commit: Lsn,
     ) -> Result<()> {
         let catalog = self.begin(local, commit).await?;
-        let (mut names, mut has_later_copy) = (vec![], false);
+        let mut by_writer = BTreeMap::<Oid, Vec<_>>::new();
         for id in relations {
             let relation = self.relation(*id)?;
             let table = relation.name.resolve(&catalog).map_err(|error| relation.name.blame(error))?;
-            match self.tables.get(&table.oid) {
-                Some(state) if state.applies(commit) => {
-                    names.push(relation.name.own_rows(table.partitioned.is_some()))
+            if self.tables.get(&table.oid).is_some_and(|state| state.applies(commit)) {
+                let own_rows = relation.name.own_rows(table.partitioned.is_some());
+                by_writer.entry(local.of.writer_of(table)).or_default().push((table, own_rows));
+            }
+        }
+        for tables in by_writer.into_values() {
+            let mut truncated = vec![];
+            for (table, own_rows) in tables {
+                local.act_for(table, &catalog).await?;
+                // The worker defers all constraints, and a check that waits forbids TRUNCATE.
+                if has_waiting_checks(local, table.oid, &catalog)? {
+                    local.execute(&format!("DELETE FROM {own_rows}")).await?;
+                } else {
+                    local.execute(&format!("LOCK TABLE {own_rows}")).await?;
+                    truncated.push(table.oid);
                 }
-                state => has_later_copy |= state.is_some(),
+            }
+            if !truncated.is_empty() {
+                ddl::truncate_ignoring_references(&truncated, restarts_identity, &mut local.context()?)
+                    .await?;
             }
         }
-        if has_later_copy || names.is_empty() {
-            // That table keeps its rows, and its foreign keys would forbid TRUNCATE.
-            for name in names {
-                local.execute(&format!("DELETE FROM {name}")).await?;
-            }
-            return Ok(());
-        }
-        let identity = if restarts_identity { "RESTART" } else { "CONTINUE" };
-        let truncate = format!("TRUNCATE {} {identity} IDENTITY", names.join(", "));
-        local.execute(&truncate).await.map(drop)
+        Ok(())
     }
+}
+
+fn has_waiting_checks(local: &mut LocalSession, table: Oid, catalog: &CatalogSnapshot) -> Result<bool> {
+    let cx = local.context()?;
+    let waits = |table: Oid| cx.txn.constraints.waits_for(table);
+    Ok(waits(table) || catalog.partition_tree(table).iter().any(|part| waits(part.oid)))
 }
 
 fn check(change: &RowChange<'_>, relation: &Relation) -> Result<()> {

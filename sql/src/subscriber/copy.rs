@@ -111,6 +111,7 @@ impl TableCopy {
         self.local.begin_writing(lsn).await?;
         let (catalog, name) = (self.local.session.info()?.catalog.clone(), self.source.name.clone());
         let table = name.resolve(&catalog)?;
+        self.local.act_for(table, &catalog).await?;
         columns.iter().try_for_each(|column| name.column(table, column).map(drop))?;
         let list = Vec::from_iter(columns.iter().map(|column| quote_identifier(column))).join(", ");
         let list = if columns.is_empty() { list } else { format!("({list})") };
@@ -143,7 +144,7 @@ impl TableCopy {
             return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
                 .with_hint("Empty the table, and the copy starts over."));
         }
-        ddl::truncate_ignoring_references(self.progress.table, &mut self.local.context()?).await
+        ddl::truncate_ignoring_references(&[self.progress.table], false, &mut self.local.context()?).await
     }
 
     /// Whether emptying the table would undo a part of the copy, and nothing else.
@@ -166,6 +167,8 @@ impl TableCopy {
     /// Returns whether more rows may follow.
     async fn load_chunk(&mut self, statement: &str, lsn: Lsn, max_bytes: u64) -> Result<bool> {
         self.local.begin_writing(lsn).await?;
+        let catalog = self.local.session.info()?.catalog.clone();
+        self.local.act_for(self.source.name.resolve(&catalog)?, &catalog).await?;
         let (Step::Copy(plan), _) = self.local.execute(statement).await? else {
             return Err(SqlError::internal("COPY has not begun"));
         };

@@ -2,7 +2,9 @@
 
 use crate::session::{Formats, Prepared, Session, Step};
 use futures::future::BoxFuture;
-use sql_catalog::catalog::SubscriptionDescriptor;
+use sql_catalog::catalog::{CatalogSnapshot, SubscriptionDescriptor, TableDescriptor};
+use sql_catalog::privilege::disclosure::is_subject;
+use sql_catalog::privilege::member::can_set_role;
 use sql_runtime::access::subscription::progress::{self, Progress, TableProgress};
 use sql_runtime::access::subscription::{Publisher, workers};
 use sql_runtime::access::{AllRows, Discard, ExecContext};
@@ -40,6 +42,10 @@ pub(super) struct Subscription {
 }
 
 impl Subscription {
+    pub(super) fn writer_of(&self, table: &TableDescriptor) -> Oid {
+        if self.definition.options.runs_as_table_owner { table.owner } else { self.definition.owner }
+    }
+
     pub(super) async fn connect(&self, mode: ConnectionMode) -> Result<Publisher> {
         Publisher::connect(&self.node, &self.definition, mode).await
     }
@@ -111,8 +117,29 @@ impl LocalSession {
         Ok(())
     }
 
+    /// Takes the role that writes to a table, until the next call or the commit.
+    pub(super) async fn act_for(&mut self, table: &TableDescriptor, catalog: &CatalogSnapshot) -> Result<()> {
+        let (owner, role) = (self.of.definition.owner, self.of.writer_of(table));
+        let name = |role: Oid| catalog.role_by_oid(role).map_or("", |it| it.name.as_str());
+        if role != owner && !can_set_role(catalog, owner, role) {
+            let message = format!("role \"{}\" cannot SET ROLE to \"{}\"", name(owner), name(role));
+            return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
+        }
+        // A policy would hide the rows to update or delete, and their changes would be skipped.
+        if is_subject(catalog, role, table) {
+            let message = format!(
+                "user \"{}\" cannot replicate into relation with row-level security enabled: \"{}\"",
+                name(role),
+                table.name
+            );
+            return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+        }
+        self.session.act_for((role != owner).then_some(role)).await
+    }
+
     pub(super) async fn commit(&mut self) -> Result<()> {
         self.info = None;
+        self.session.act_for(None).await?;
         self.session.end_alone(Ok(())).await
     }
 

@@ -8,7 +8,7 @@ use sql_runtime::access::subscription::progress::{Failure, Progress};
 use sql_runtime::node::ConnectionMode;
 use sql_types::quote::quote_identifier;
 use sql_types::types::now;
-use sql_types::{Result, SqlError, SqlState};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -94,12 +94,6 @@ async fn work(mut local: LocalSession, singly_until: Option<Lsn>) -> Result<(), 
 
 async fn claim(local: &mut LocalSession) -> Result<()> {
     let mut progress = local.lock(LockMode::Update).await?;
-    if !local.session.superuser() {
-        return Err(SqlError::new(
-            SqlState::INSUFFICIENT_PRIVILEGE,
-            "the owner of a subscription must be a superuser",
-        ));
-    }
     progress.epoch += 1;
     local.epoch = progress.epoch;
     local.save(&progress).await
@@ -139,7 +133,9 @@ async fn record(of: &Arc<Subscription>, fault: Fault) -> Result<()> {
     );
     let mut local = LocalSession::open(of, None)?;
     let mut progress = local.lock(LockMode::Update).await?;
-    if disables && local.session.superuser() {
+    if disables {
+        // The owner may not alter a subscription with `password_required = false`.
+        local.session.act_for(Some(Oid::BOOTSTRAP_ROLE)).await?;
         local.execute(&format!("ALTER SUBSCRIPTION {} DISABLE", quote_identifier(&it.name))).await?;
     }
     match fault {

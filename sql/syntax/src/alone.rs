@@ -51,7 +51,7 @@ pub fn runs_alone(statement: &Statement) -> Option<&'static str> {
             DdlStatement::CreateTablespace(_) => Some("CREATE TABLESPACE"),
             DdlStatement::Drop { kind: ObjectKind::Tablespace, .. } => Some("DROP TABLESPACE"),
             DdlStatement::Alter { actions, .. } => match actions[..] {
-                [AlterAction::Subscription(ref change)] => change.refreshing_command(),
+                [AlterAction::Subscription(ref change)] => change.connecting_command(),
                 [AlterAction::Detach { how: Detaching::Concurrently, .. }] => {
                     Some("ALTER TABLE ... DETACH CONCURRENTLY")
                 }

@@ -9,7 +9,7 @@ use std::sync::LazyLock;
 pub static NEWER_ROLES: LazyLock<[RoleDescriptor; 4]> = LazyLock::new(|| {
     [
         (Oid(4550), "pg_use_reserved_connections"),
-        (Oid(6304), "pg_create_subscription"),
+        (RoleDescriptor::CREATE_SUBSCRIPTION, "pg_create_subscription"),
         (RoleDescriptor::MAINTAIN, "pg_maintain"),
         (Oid(6392), "pg_signal_autovacuum_worker"),
     ]
@@ -25,6 +25,8 @@ pub static NEWER_ROLES: LazyLock<[RoleDescriptor; 4]> = LazyLock::new(|| {
 impl RoleDescriptor {
     /// This role has MAINTAIN on every relation.
     pub const MAINTAIN: Oid = Oid(6337);
+    /// This role may create subscriptions in the databases in which it has CREATE.
+    pub const CREATE_SUBSCRIPTION: Oid = Oid(6304);
 }
 
 pub fn is_newer_role(role: Oid) -> bool {

@@ -8,6 +8,7 @@ use super::Object;
 use super::as_of;
 use super::builtin::{builtin_acl, require_builtin};
 use super::object::denied_relation;
+use crate::catalog::builtin::acl::{has_public_columns, is_public_column};
 use crate::catalog::{BuiltinClass, CatalogSnapshot, Column, Descriptor, VirtualTable, virtual_table_by_oid};
 use crate::ir::{
     Bound, CastKind, ConflictAction, Cte, CteBody, Distinct, Expr, ExprKind, FrameBound, FromEntry,
@@ -485,7 +486,13 @@ impl Need {
     fn check_builtin(&self, catalog: &CatalogSnapshot, role: Oid, table: &VirtualTable) -> Result<()> {
         let kind = if table.kind == 'v' { ObjectKind::View } else { ObjectKind::Table };
         let object = Object { acl: Some(builtin_acl(catalog, table)), ..Object::builtin(kind) };
-        object.require(catalog, role, self.privileges, table.name)?;
+        let is_public = |number: &i16| is_public_column(table, *number);
+        if self.privileges != Privileges::SELECT
+            || !has_public_columns(table)
+            || !self.read.iter().all(is_public)
+        {
+            object.require(catalog, role, self.privileges, table.name)?;
+        }
         as_of::past_catalog(catalog, role).map_or(Ok(()), |then| self.check_builtin(then, role, table))
     }
 }

@@ -1,18 +1,21 @@
-//! CREATE, ALTER and DROP SUBSCRIPTION. `options` reads their parameters, and `tables` follows the publisher's list.
+//! CREATE, ALTER and DROP SUBSCRIPTION. `options` reads their parameters, `privileges` says who may run them, and `tables` follows
+//! the publisher's list.
 //!
 //! A slot is created or dropped last, because a rollback cannot undo that.
 
 mod options;
+mod privileges;
 mod tables;
+
+pub(super) use privileges::check_owner;
 
 use super::names::{display, fold};
 use super::{change, role};
-use sql_catalog::catalog::{Descriptor, SubscriptionDescriptor};
-use sql_catalog::privilege::member::is_superuser;
+use sql_catalog::catalog::{Descriptor, SubscriptionDescriptor, SubscriptionOptions};
 use sql_runtime::access::ExecContext;
 use sql_runtime::access::subscription::progress::{self, Progress};
 use sql_runtime::access::subscription::{Publisher, workers};
-use sql_runtime::node::{ConnectionMode, SqlNode};
+use sql_runtime::node::{ConnectionMode, SqlNode, require_format};
 use sql_state::shared::Signal;
 use sql_syntax::ddl::{AlterAction, CreateSubscription, Parameters, PublicationsChange, SubscriptionChange};
 use sql_types::{Oid, Result, SqlError, SqlState};
@@ -23,16 +26,24 @@ fn wrong_state(message: impl Into<String>) -> SqlError {
     SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
 }
 
-fn require_superuser(action: &str, cx: &ExecContext<'_>) -> Result<()> {
-    if cx.info.superuser {
-        return Ok(());
+fn default_options(cx: &ExecContext<'_>) -> SubscriptionOptions {
+    match cx.info.behavior().has_unprivileged_subscriptions {
+        true => SubscriptionOptions { runs_as_table_owner: true, streaming: 'p', ..Default::default() },
+        false => SubscriptionOptions::default(),
     }
-    Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, format!("must be superuser to {action}")))
+}
+
+fn set_options(it: &mut SubscriptionDescriptor, given: &Parameters, cx: &ExecContext<'_>) -> Result<()> {
+    options::set(it, given)?;
+    if it.options.runs_as_table_owner || it.options.failover {
+        require_format(&cx.node.db, "a subscription with run_as_owner = false or failover = true")?;
+    }
+    privileges::check_password(it, cx)
 }
 
 pub(super) async fn create(create: &CreateSubscription, cx: &mut ExecContext<'_>) -> Result<()> {
     let start = options::Start::read(&create.options)?;
-    require_superuser("create subscriptions", cx)?;
+    privileges::may_create(cx)?;
     let mut new = SubscriptionDescriptor {
         oid: cx.node.next_oid().await?,
         database: cx.info.database,
@@ -43,25 +54,35 @@ pub(super) async fn create(create: &CreateSubscription, cx: &mut ExecContext<'_>
         connection: cx.node.publisher_connector()?.parse(&create.connection)?,
         publications: vec![],
         slot: Some(create.name.clone()),
-        options: Default::default(),
+        options: default_options(cx),
         comment: None,
     };
-    options::set(&mut new, &create.options)?;
+    set_options(&mut new, &create.options, cx)?;
     options::change_publications(&mut new, PublicationsChange::Set, &create.publications)?;
     change::create(cx, Descriptor::Subscription(new.clone())).await?;
     progress::put(cx, new.oid, &Progress::default())?;
     if !start.connects {
-        let message = "tables were not subscribed, you will have to run ALTER SUBSCRIPTION ... REFRESH PUBLICATION to subscribe the tables";
-        cx.warning(SqlError::new(SqlState::WARNING, message));
+        let warning = not_connected(cx);
+        cx.warning(warning);
         return Ok(());
     }
     let mut publisher = tables::refresh(&new, &create.options, cx).await?;
-    if let Some(slot) = new.slot.filter(|_| create.creates_slot()) {
-        publisher.create_slot(&slot).await?;
+    if let Some(slot) = new.slot.as_ref().filter(|_| create.creates_slot()) {
+        publisher.create_slot(&new, slot).await?;
         let message = format!("created replication slot \"{slot}\" on publisher");
         cx.notice(SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message));
     }
     Ok(())
+}
+
+fn not_connected(cx: &ExecContext<'_>) -> SqlError {
+    if !cx.info.behavior().has_unprivileged_subscriptions {
+        let message = "tables were not subscribed, you will have to run ALTER SUBSCRIPTION ... REFRESH PUBLICATION to subscribe the tables";
+        return SqlError::new(SqlState::WARNING, message);
+    }
+    SqlError::new(SqlState::WARNING, "subscription was created, but is not connected").with_hint(
+        "To initiate replication, you must manually create the replication slot, enable the subscription, and refresh the subscription.",
+    )
 }
 
 pub(super) async fn alter(name: &ObjectName, action: &AlterAction, cx: &mut ExecContext<'_>) -> Result<()> {
@@ -70,11 +91,13 @@ pub(super) async fn alter(name: &ObjectName, action: &AlterAction, cx: &mut Exec
         SqlError::new(SqlState::UNDEFINED_OBJECT, format!("subscription \"{name}\" does not exist"))
     })?;
     change::require_owner(cx, "subscription", &name, it.owner)?;
-    // A member of the owner's role could otherwise make the server connect anywhere, and write any table.
-    require_superuser("alter subscriptions", cx)?;
+    privileges::may_alter(&it, cx)?;
     let mut progress = progress::lock(cx, it.oid, LockMode::Update).await?;
     match action {
-        AlterAction::Rename(to) => it.name = fold(to),
+        AlterAction::Rename(to) => {
+            privileges::require_create(cx)?;
+            it.name = fold(to);
+        }
         AlterAction::OwnerTo(owner) => {
             it.owner = role::resolve(owner, cx)?;
             check_owner(&it, cx)?;
@@ -105,10 +128,16 @@ async fn apply(
         }
         SubscriptionChange::Enable => it.enabled = true,
         SubscriptionChange::Disable => it.enabled = false,
-        SubscriptionChange::Connection(text) => it.connection = cx.node.publisher_connector()?.parse(text)?,
+        SubscriptionChange::Connection(text) => {
+            it.connection = cx.node.publisher_connector()?.parse(text)?;
+            privileges::check_password(it, cx)?;
+        }
         SubscriptionChange::Set(given) => {
             options::require_known(given, options::LASTING)?;
-            options::set(it, given)?;
+            set_options(it, given, cx)?;
+            if given.has("failover") {
+                alter_slot(it, cx).await?;
+            }
         }
         SubscriptionChange::Skip(given) => progress.skip = options::skip(given, progress.applied)?,
         SubscriptionChange::Refresh(given) => {
@@ -138,13 +167,17 @@ async fn refresh(
     }
 }
 
-pub(super) fn check_owner(it: &SubscriptionDescriptor, cx: &ExecContext<'_>) -> Result<()> {
-    if is_superuser(cx.txn.catalog().snapshot(), it.owner) {
-        return Ok(());
+async fn alter_slot(it: &SubscriptionDescriptor, cx: &mut ExecContext<'_>) -> Result<()> {
+    let refuse =
+        |subscription| Err(wrong_state(format!("cannot set option \"failover\" for {subscription}")));
+    match &it.slot {
+        _ if it.enabled => refuse("enabled subscription"),
+        None => refuse("a subscription that does not have a slot name"),
+        Some(slot) => {
+            let mut publisher = Publisher::connect(cx.node, it, ConnectionMode::Replication).await?;
+            publisher.alter_slot(it, slot).await
+        }
     }
-    let message = format!("permission denied to change owner of subscription \"{}\"", it.name);
-    Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message)
-        .with_hint("The owner of a subscription must be a superuser."))
 }
 
 pub(super) async fn remove(it: &SubscriptionDescriptor, cx: &mut ExecContext<'_>) -> Result<()> {

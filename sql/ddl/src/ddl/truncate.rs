@@ -38,16 +38,28 @@ pub(super) async fn tables(truncate: &Truncate, cx: &mut ExecContext<'_>) -> Res
     empty_all(&all, truncate.identity.as_ref(), cascade, cx).await.map(|()| "TRUNCATE TABLE")
 }
 
-/// Truncates a table with its partitions although foreign keys refer to it, for a subscription that copies it again.
-pub fn ignoring_references<'a>(table: Oid, cx: &'a mut ExecContext<'_>) -> BoxFuture<'a, Result<()>> {
+/// Truncates tables with their partitions for a subscription, which enforces no foreign keys.
+pub fn ignoring_references<'a>(
+    tables: &'a [Oid],
+    restarts_identity: bool,
+    cx: &'a mut ExecContext<'_>,
+) -> BoxFuture<'a, Result<()>> {
     Box::pin(async move {
-        let (mut all, table) = (Emptied::default(), index::current(cx, table)?);
-        reject_table(cx, &table, false)?;
-        all.add(table.oid);
-        if table.partitioned.is_some() {
-            cx.txn.catalog().snapshot().partition_tree(table.oid).iter().for_each(|part| all.add(part.oid));
+        let mut all = Emptied::default();
+        for table in tables {
+            let table = index::current(cx, *table)?;
+            reject_table(cx, &table, false)?;
+            all.add(table.oid);
+            if table.partitioned.is_some() {
+                cx.txn
+                    .catalog()
+                    .snapshot()
+                    .partition_tree(table.oid)
+                    .iter()
+                    .for_each(|part| all.add(part.oid));
+            }
         }
-        empty_all(&all, None, false, cx).await
+        empty_all(&all, restarts_identity.then_some(&TruncateIdentityOption::Restart), false, cx).await
     })
 }
 

@@ -84,7 +84,11 @@ pub(super) fn set_function_with(expr: &Expr, compile_arg: ArgCompiler<'_>) -> Re
     if let Some(table) = table {
         return compiled(SetFunctionKind::JsonTable(Box::new(table)));
     }
-    if function >= Oid::FIRST_USER || function.considers_indexes() || function.reads_slot() {
+    if function >= Oid::FIRST_USER
+        || function.considers_indexes()
+        || function.reads_slot()
+        || function == Oid::PG_SHOW_REPLICATION_ORIGIN_STATUS
+    {
         return compiled(SetFunctionKind::User(function));
     }
     let row = Registry::get().proc(function);

@@ -7,6 +7,7 @@ use super::instrument::Instrument;
 use super::large_object::{OpenObjects, Since};
 use super::newest::Restart;
 use super::sequence_batches::SequenceBatches;
+use super::subscription::origin;
 use crate::node::SqlNode;
 use cluster::proto::follower::Snapshot;
 use smallvec::SmallVec;
@@ -81,7 +82,7 @@ pub struct TxnHandle {
     pub outline: Option<Arc<str>>,
     /// Of a follower read: what the leader has closed.
     pub closed_snapshot: Option<Box<Snapshot>>,
-    /// An apply worker sets this before the first write.
+    /// It is the session's origin, or that of an apply worker, which sets it before the first write.
     pub origin: Option<Box<Origin>>,
     /// A slot or a publication is newer than one of its plans, so it logs the changes of all tables.
     pub(crate) captures_all: bool,
@@ -136,6 +137,7 @@ impl TxnHandle {
             may_end: MayEnd::No,
             ended: 0,
             published: None,
+            origin: origin::of_session(&locks),
             locks,
             steps: Steps::One,
             remote_jobs: None,
@@ -150,7 +152,6 @@ impl TxnHandle {
             instrument: None,
             outline: None,
             closed_snapshot: None,
-            origin: None,
             captures_all: false,
             logged_ddl: None,
         }
@@ -567,6 +568,10 @@ impl TxnHandle {
         node: &Arc<SqlNode>,
         then: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T> {
+        if let Some(reached) = self.reached_origin() {
+            self.ensure_statement(node);
+            Box::pin(origin::advance_with_commit(self.open(node), &reached)).await?;
+        }
         let Some(mut txn) = self.open.take() else {
             self.locks.identity.end_commit(&Ok(None));
             self.audit.settle(Outcome::Committed);
@@ -609,6 +614,13 @@ impl TxnHandle {
         Uncancellable::new(commit).await
     }
 
+    /// The position to which the commit moves the session's origin. As in PostgreSQL, only a transaction with an id moves it.
+    fn reached_origin(&self) -> Option<Box<Origin>> {
+        self.origin.as_ref()?;
+        self.locks.identity.assigned_xid()?;
+        origin::of_session(&self.locks).filter(|it| it.lsn > 0 && self.options.access == Access::ReadWrite)
+    }
+
     /// On a gateway, the transaction may have got another id since its last write.
     fn settle_tag(&self, node: &SqlNode, txn: &mut Transaction) {
         if node.peers.meta_leader().is_some()
@@ -622,6 +634,9 @@ impl TxnHandle {
     pub fn check_preparable(&self) -> Result<()> {
         if !self.catalog.changes().is_empty() {
             return Err(SqlError::not_built("PREPARE TRANSACTION after DDL"));
+        }
+        if self.reached_origin().is_some() {
+            return Err(SqlError::not_built("PREPARE TRANSACTION after pg_replication_origin_xact_setup"));
         }
         match &self.open {
             Some(txn) if !txn.can_detach() => {

@@ -16,6 +16,13 @@ pub enum ConnectionMode {
     Replication,
 }
 
+/// Whether a login must use the password of the connection string.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PasswordUse {
+    Optional,
+    Required,
+}
+
 /// No error of these methods contains the password.
 pub trait PublisherConnector: Send + Sync {
     fn parse(&self, text: &str) -> Result<ConnectionString>;
@@ -25,6 +32,7 @@ pub trait PublisherConnector: Send + Sync {
         to: &ConnectionString,
         application: &str,
         mode: ConnectionMode,
+        password: PasswordUse,
     ) -> BoxFuture<'static, Result<Box<dyn PublisherConnection>>>;
 }
 

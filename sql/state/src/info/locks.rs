@@ -24,6 +24,14 @@ pub struct Advisory {
     pub scope: LockScope,
 }
 
+/// The replication origin that a session has selected. No other session can use it until this value is dropped.
+pub struct SessionOrigin {
+    pub name: String,
+    /// A commit moves the origin to this position of its source. It is 0 before `pg_replication_origin_xact_setup`.
+    pub lsn: u64,
+    pub lock: LockSession,
+}
+
 /// The locks of one session. The default represents no session: it holds and grants no locks.
 #[derive(Default)]
 pub struct SessionLocks {
@@ -41,7 +49,8 @@ pub struct SessionLocks {
     pub identity: TxnIdentity,
     /// The locks of its temporary replication slots, by name.
     pub temporary_slots: Mutex<BTreeMap<String, Arc<LockSession>>>,
-    /// The statement must not be retried: it would not get again the changes that it has consumed.
+    pub origin: Mutex<Option<SessionOrigin>>,
+    /// The statement must not be retried: it has consumed the changes of a slot, or changed `origin`.
     pub has_used_slot: AtomicBool,
     /// An UPDATE or DELETE outside all functions has skipped a row because of a concurrent change.
     pub has_skipped_row: AtomicBool,

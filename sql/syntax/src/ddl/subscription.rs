@@ -42,6 +42,16 @@ impl CreateSubscription {
 }
 
 impl SubscriptionChange {
+    /// Returns the command as messages name it, if it connects to the publisher.
+    pub fn connecting_command(&self) -> Option<&'static str> {
+        match self {
+            SubscriptionChange::Set(options) if options.has("failover") => {
+                Some("ALTER SUBSCRIPTION ... SET (failover)")
+            }
+            _ => self.refreshing_command(),
+        }
+    }
+
     /// Returns the command as messages name it, if it fetches the publisher's list of tables.
     pub fn refreshing_command(&self) -> Option<&'static str> {
         match self {

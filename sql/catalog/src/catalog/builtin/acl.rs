@@ -30,6 +30,16 @@ pub fn is_secret(table: &VirtualTable) -> bool {
         )
 }
 
+/// Whether everybody may read some columns of a secret catalog.
+pub fn has_public_columns(table: &VirtualTable) -> bool {
+    table.name == "pg_subscription"
+}
+
+/// Whether a column of such a catalog is among them. A whole row is not.
+pub fn is_public_column(table: &VirtualTable, number: i16) -> bool {
+    table.row_columns.iter().any(|column| column.number == number && column.name != "subconninfo")
+}
+
 /// The list that a system catalog begins with: everybody may read most of them.
 pub fn initial_acl(table: &VirtualTable) -> &'static [AclItem] {
     static ITEMS: OnceLock<[[AclItem; 2]; 2]> = OnceLock::new();

@@ -2,8 +2,9 @@
 
 use super::Descriptor;
 use crate::catalog::CatalogSnapshot;
+use crate::privilege::member::is_superuser;
 use serde::{Deserialize, Serialize};
-use sql_types::Oid;
+use sql_types::{Oid, SqlError, SqlState};
 use std::fmt;
 use txn::Lsn;
 
@@ -29,6 +30,11 @@ impl SubscriptionDescriptor {
     pub fn origin_name(&self) -> String {
         format!("pg_{}", self.oid)
     }
+
+    /// Whether the publisher must ask for the password. Otherwise the owner could log in with the server's own address or files.
+    pub fn must_use_password(&self, catalog: &CatalogSnapshot) -> bool {
+        self.options.password_required && !is_superuser(catalog, self.owner)
+    }
 }
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -38,13 +44,25 @@ pub struct ConnectionString {
     pub shown: String,
 }
 
+impl ConnectionString {
+    pub fn has_password(&self) -> bool {
+        self.secret != self.shown
+    }
+
+    /// The error for a subscription that `must_use_password`.
+    pub fn lacks_password() -> SqlError {
+        SqlError::new(SqlState::PROHIBITED_SQL_STATEMENT_ATTEMPTED, "password is required")
+            .with_detail("Non-superusers must provide a password in the connection string.")
+    }
+}
+
 impl fmt::Debug for ConnectionString {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.shown)
     }
 }
 
-/// `streaming`, `synchronous_commit` and `password_required` are only kept for dumps.
+/// `streaming` and `synchronous_commit` are only kept for dumps.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SubscriptionOptions {
     pub binary: bool,
@@ -55,6 +73,12 @@ pub struct SubscriptionOptions {
     pub password_required: bool,
     /// This is `origin = none`.
     pub skips_replicated: bool,
+    /// This is `run_as_owner = false`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub runs_as_table_owner: bool,
+    /// The publisher copies the slot to its standbys.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub failover: bool,
     pub copy_workers: usize,
     /// Only transactions that commit below this LSN are applied.
     pub stop_lsn: Option<Lsn>,
@@ -69,6 +93,8 @@ impl Default for SubscriptionOptions {
             disable_on_error: false,
             password_required: true,
             skips_replicated: false,
+            runs_as_table_owner: false,
+            failover: false,
             copy_workers: 4,
             stop_lsn: None,
         }

@@ -69,10 +69,8 @@ impl Start {
 }
 
 pub(super) fn set(it: &mut SubscriptionDescriptor, given: &Parameters) -> Result<()> {
-    for (name, value) in [("two_phase", true), ("failover", true), ("run_as_owner", false)] {
-        if given.flag(name)? == Some(value) {
-            return Err(SqlError::not_built(format!("a subscription with {name} = {value}")));
-        }
+    if given.flag("two_phase")? == Some(true) {
+        return Err(SqlError::not_built("a subscription with two_phase = true"));
     }
     match given.text("slot_name") {
         None => {}
@@ -93,6 +91,8 @@ fn set_option(options: &mut SubscriptionOptions, name: &str, given: &Parameters)
         ("binary", _) => options.binary = is_on()?,
         ("disable_on_error", _) => options.disable_on_error = is_on()?,
         ("password_required", _) => options.password_required = is_on()?,
+        ("run_as_owner", _) => options.runs_as_table_owner = !is_on()?,
+        ("failover", _) => options.failover = is_on()?,
         ("streaming", "parallel") => options.streaming = 'p',
         ("streaming", _) => options.streaming = if is_on()? { 't' } else { 'f' },
         ("synchronous_commit", value) => {

@@ -5,9 +5,10 @@
 //! | subscription | `index 0 · subscription u32` | JSON of `Progress` |
 //! | table | `index 1 · subscription u32 · table u32` | JSON of `TableProgress` |
 //!
-//! Every writer locks the subscription's row first.
+//! Every writer locks the subscription's row first. The indexes 2 and 3 belong to `origin`.
 
 use crate::access::ExecContext;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use sql_catalog::txn_error;
 use sql_types::error::Fields;
@@ -16,7 +17,7 @@ use storage::engine::Direction;
 use storage::key::{ColumnOrder, KeyWriter, prefix_span};
 use txn::{Key, KvBlock, LockMode, Lsn, ReadView, WaitPolicy};
 
-const SUBSCRIPTIONS: u64 = 23;
+pub(super) const SUBSCRIPTIONS: u64 = 23;
 const COMMAND: &str = "ALTER SUBSCRIPTION";
 
 /// Times are microseconds since 2000-01-01 UTC.
@@ -36,6 +37,8 @@ pub struct Progress {
     pub copy_errors: i64,
     pub missing_updates: i64,
     pub missing_deletes: i64,
+    /// The four counters were last reset at this time.
+    pub counters_reset: Option<i64>,
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -82,7 +85,7 @@ impl TableState {
     }
 }
 
-fn key_of(index: u32, oids: &[Oid]) -> Key {
+pub(super) fn key_of(index: u32, oids: &[Oid]) -> Key {
     let mut key = KeyWriter::table(SUBSCRIPTIONS, index);
     for oid in oids {
         key.push_u32(oid.0, ColumnOrder::KEY);
@@ -90,8 +93,8 @@ fn key_of(index: u32, oids: &[Oid]) -> Key {
     key.finish().into()
 }
 
-fn damaged(error: serde_json::Error) -> SqlError {
-    SqlError::new(SqlState::DATA_CORRUPTED, format!("progress of a subscription: {error}"))
+pub(super) fn damaged(error: serde_json::Error) -> SqlError {
+    SqlError::new(SqlState::DATA_CORRUPTED, format!("progress of replication: {error}"))
 }
 
 fn write(cx: &mut ExecContext<'_>, key: Key, record: &impl Serialize) -> Result<()> {
@@ -130,7 +133,11 @@ pub async fn remove(cx: &mut ExecContext<'_>, subscription: Oid) -> Result<()> {
 
 /// The result includes tables that have been dropped since the last refresh.
 pub(super) async fn tables(view: &ReadView, subscription: Oid) -> Result<Vec<TableProgress>> {
-    let mut scan = view.scan(prefix_span(&key_of(1, &[subscription])), Direction::Forward);
+    records(view, &key_of(1, &[subscription])).await
+}
+
+pub(super) async fn records<T: DeserializeOwned>(view: &ReadView, prefix: &Key) -> Result<Vec<T>> {
+    let mut scan = view.scan(prefix_span(prefix), Direction::Forward);
     let (mut block, mut found) = (KvBlock::default(), vec![]);
     while scan.next_block(1024, 1 << 20, &mut block).await.map_err(txn_error)? {
         for (_, row) in block.iter() {

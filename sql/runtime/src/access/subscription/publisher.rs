@@ -1,6 +1,6 @@
 //! The queries and replication commands that a subscription sends to its publisher.
 
-use crate::node::{ConnectionMode, PublisherConnection, SqlNode};
+use crate::node::{ConnectionMode, PasswordUse, PublisherConnection, SqlNode};
 use sql_catalog::catalog::{CatalogSnapshot, Column, SubscriptionDescriptor, TableDescriptor};
 use sql_types::quote::{quote_literal, quote_standard};
 use sql_types::types::money::lsn_in;
@@ -11,6 +11,7 @@ use txn::Lsn;
 
 /// Values must read back exactly, no timeout may end a copy, and no policy may hide rows from it.
 const SETTINGS: &str = "SET search_path = ''; SET datestyle = ISO; SET intervalstyle = postgres; SET extra_float_digits = 3; \
+    SET timezone = 'UTC'; SET lc_monetary = 'C'; SET bytea_output = hex; SET standard_conforming_strings = on; \
     SET statement_timeout = 0; SET lock_timeout = 0; SET idle_in_transaction_session_timeout = 0; SET row_security = off";
 
 /// Always quotes, because the publisher has keywords of its own.
@@ -95,7 +96,10 @@ impl Publisher {
         of: &SubscriptionDescriptor,
         mode: ConnectionMode,
     ) -> Result<Publisher> {
-        let mut connection = node.publisher_connector()?.connect(&of.connection, &of.name, mode).await?;
+        let is_required = node.catalog.snapshot(of.database).is_none_or(|it| of.must_use_password(&it));
+        let password = if is_required { PasswordUse::Required } else { PasswordUse::Optional };
+        let mut connection =
+            node.publisher_connector()?.connect(&of.connection, &of.name, mode, password).await?;
         connection.query(SETTINGS).await?;
         if connection.major_version() >= 17 {
             connection.query("SET transaction_timeout = 0").await?;
@@ -145,9 +149,16 @@ impl Publisher {
         Ok(tables.into_values().collect())
     }
 
-    pub async fn create_slot(&mut self, slot: &str) -> Result<()> {
-        let command = format!("CREATE_REPLICATION_SLOT {} LOGICAL pgoutput NOEXPORT_SNAPSHOT", quoted(slot));
-        self.execute(&command).await
+    pub async fn create_slot(&mut self, of: &SubscriptionDescriptor, slot: &str) -> Result<()> {
+        let options =
+            if of.options.failover { "(SNAPSHOT 'nothing', FAILOVER)" } else { "NOEXPORT_SNAPSHOT" };
+        self.execute(&format!("CREATE_REPLICATION_SLOT {} LOGICAL pgoutput {options}", quoted(slot))).await
+    }
+
+    /// Gives a slot the subscription's option `failover`.
+    pub async fn alter_slot(&mut self, of: &SubscriptionDescriptor, slot: &str) -> Result<()> {
+        let failover = of.options.failover;
+        self.execute(&format!("ALTER_REPLICATION_SLOT {} (FAILOVER {failover})", quoted(slot))).await
     }
 
     pub async fn drop_slot(&mut self, slot: &str) -> Result<()> {

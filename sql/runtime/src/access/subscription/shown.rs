@@ -1,14 +1,18 @@
-//! The catalogs and views of subscriptions.
+//! The catalogs and views of subscriptions and of replication origins.
 
+use super::origin::{self, StoredOrigin};
 use super::progress::{self, Progress, TableProgress, TableState};
 use super::workers;
 use crate::access::CatalogSource;
+use crate::node::SqlNode;
 use sql_catalog::catalog::builtin::Row;
 use sql_catalog::catalog::builtin::value::{flag, letter, name, oid, optional, texts};
-use sql_catalog::catalog::{SubscriptionDescriptor, VirtualColumn, VirtualTable, schema_name};
+use sql_catalog::catalog::{
+    CatalogSnapshot, SubscriptionDescriptor, VirtualColumn, VirtualTable, schema_name,
+};
 use sql_types::types::{Datum, money};
 use sql_types::{Oid, Result};
-use txn::Lsn;
+use txn::{Lsn, ReadView};
 
 type Values = Vec<(&'static str, Datum)>;
 
@@ -17,7 +21,6 @@ enum Relation {
     Definitions,
     Workers,
     Counters,
-    Origins,
     Progress,
     Tables,
 }
@@ -28,18 +31,17 @@ pub(crate) async fn rows(source: &CatalogSource<'_>, view: &VirtualTable) -> Res
         "pg_subscription" => Relation::Definitions,
         "pg_stat_subscription" => Relation::Workers,
         "pg_stat_subscription_stats" => Relation::Counters,
-        "pg_replication_origin" | "pg_replication_origin_status" => Relation::Origins,
+        "pg_replication_origin" | "pg_replication_origin_status" => {
+            return Box::pin(origin_rows(source, view)).await.map(Some);
+        }
         "pg_subscription_progress" => Relation::Progress,
         "pg_subscription_rel" | "pg_subscription_tables" => Relation::Tables,
         _ => return Ok(None),
     };
-    let mut all = Vec::from_iter(source.catalog.subscriptions().cloned());
-    if !matches!(relation, Relation::Progress | Relation::Tables) {
-        for (_, other) in source.node.catalog.others(source.catalog.database) {
-            all.extend(other.subscriptions().cloned());
-        }
+    let mut all = of_all_databases(source.node, source.catalog);
+    if matches!(relation, Relation::Progress | Relation::Tables) {
+        all.retain(|it| it.database == source.catalog.database);
     }
-    all.sort_unstable_by_key(|it| it.oid);
     let mut rows = vec![];
     for it in &all {
         for mut values in Box::pin(of_subscription(source, relation, it)).await? {
@@ -48,6 +50,49 @@ pub(crate) async fn rows(source: &CatalogSource<'_>, view: &VirtualTable) -> Res
         }
     }
     Ok(Some(rows))
+}
+
+/// Returns the subscriptions by their OIDs. Those of the own database come from `catalog`.
+pub(super) fn of_all_databases(node: &SqlNode, catalog: &CatalogSnapshot) -> Vec<SubscriptionDescriptor> {
+    let mut all = Vec::from_iter(catalog.subscriptions().cloned());
+    for (_, other) in node.catalog.others(catalog.database) {
+        all.extend(other.subscriptions().cloned());
+    }
+    all.sort_unstable_by_key(|it| it.oid);
+    all
+}
+
+pub(super) async fn origin_of(view: &ReadView, it: &SubscriptionDescriptor) -> Result<Option<StoredOrigin>> {
+    let progress = progress::read(view, it.oid).await?;
+    Ok(progress.map(|progress| StoredOrigin {
+        id: it.oid,
+        name: it.origin_name(),
+        reached: progress.applied,
+    }))
+}
+
+/// Returns the origins that users have created, and those of some subscriptions.
+pub(super) async fn origins(
+    view: &ReadView,
+    subscriptions: &[SubscriptionDescriptor],
+) -> Result<Vec<StoredOrigin>> {
+    let mut all = origin::all(view).await?;
+    for it in subscriptions {
+        all.extend(origin_of(view, it).await?);
+    }
+    Ok(all)
+}
+
+async fn origin_rows(source: &CatalogSource<'_>, view: &VirtualTable) -> Result<Vec<Row>> {
+    let mut all = origins(source.view, &of_all_databases(source.node, source.catalog)).await?;
+    all.retain(|it| it.reached.is_some() || view.name == "pg_replication_origin");
+    let value = |it: &StoredOrigin, column: &VirtualColumn| match column.name {
+        "roident" | "local_id" => oid(it.id),
+        "roname" | "external_id" => name(&it.name),
+        "remote_lsn" => lsn(it.reached),
+        _ => Datum::Null,
+    };
+    Ok(all.iter().map(|it| view.row_columns.iter().map(|column| value(it, column)).collect()).collect())
 }
 
 fn value(column: &VirtualColumn, values: &Values, of: &SubscriptionDescriptor) -> Datum {
@@ -78,13 +123,7 @@ async fn of_subscription(
             ("sync_error_count", Datum::Int8(progress.copy_errors)),
             ("confl_update_missing", Datum::Int8(progress.missing_updates)),
             ("confl_delete_missing", Datum::Int8(progress.missing_deletes)),
-        ]],
-        Relation::Origins => vec![vec![
-            ("roident", oid(it.oid)),
-            ("roname", name(it.origin_name())),
-            ("local_id", oid(it.oid)),
-            ("external_id", name(it.origin_name())),
-            ("remote_lsn", lsn(progress.applied)),
+            ("stats_reset", time(progress.counters_reset)),
         ]],
         Relation::Progress => vec![summary(it, &progress, &tables)],
         Relation::Tables => tables.iter().filter_map(|known| table(source, known, &progress)).collect(),
@@ -114,8 +153,8 @@ fn definition(it: &SubscriptionDescriptor, progress: &Progress) -> Values {
         ("subtwophasestate", letter('d')),
         ("subdisableonerr", flag(it.options.disable_on_error)),
         ("subpasswordrequired", flag(it.options.password_required)),
-        ("subrunasowner", flag(true)),
-        ("subfailover", flag(false)),
+        ("subrunasowner", flag(!it.options.runs_as_table_owner)),
+        ("subfailover", flag(it.options.failover)),
         ("subconninfo", name(&it.connection.shown)),
         ("subslotname", optional(it.slot.as_ref())),
         ("subsynccommit", name(&it.options.synchronous_commit)),
