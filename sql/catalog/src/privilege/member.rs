@@ -2,7 +2,7 @@
 
 use sql_types::Oid;
 
-use crate::catalog::{CatalogSnapshot, Descriptor, Membership};
+use crate::catalog::{CatalogSnapshot, Descriptor, Membership, SubscriptionDescriptor};
 
 /// Everybody who owns the current database belongs to this role.
 pub const DATABASE_OWNER: Oid = Oid(6171);
@@ -89,4 +89,9 @@ pub fn is_admin(catalog: &CatalogSnapshot, role: Oid, of: Oid) -> bool {
 
 pub fn is_superuser(catalog: &CatalogSnapshot, role: Oid) -> bool {
     catalog.role_by_oid(role).is_some_and(|r| r.superuser)
+}
+
+/// Whether the publisher must ask for the password. Otherwise the owner could log in with the server's own address or files.
+pub fn must_use_password(catalog: &CatalogSnapshot, subscription: &SubscriptionDescriptor) -> bool {
+    subscription.options.password_required && !is_superuser(catalog, subscription.owner)
 }

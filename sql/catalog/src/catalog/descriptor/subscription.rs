@@ -2,7 +2,6 @@
 
 use super::Descriptor;
 use crate::catalog::CatalogSnapshot;
-use crate::privilege::member::is_superuser;
 use serde::{Deserialize, Serialize};
 use sql_types::{Oid, SqlError, SqlState};
 use std::fmt;
@@ -30,11 +29,6 @@ impl SubscriptionDescriptor {
     pub fn origin_name(&self) -> String {
         format!("pg_{}", self.oid)
     }
-
-    /// Whether the publisher must ask for the password. Otherwise the owner could log in with the server's own address or files.
-    pub fn must_use_password(&self, catalog: &CatalogSnapshot) -> bool {
-        self.options.password_required && !is_superuser(catalog, self.owner)
-    }
 }
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -49,7 +43,7 @@ impl ConnectionString {
         self.secret != self.shown
     }
 
-    /// The error for a subscription that `must_use_password`.
+    /// The error for a subscription that must use a password.
     pub fn lacks_password() -> SqlError {
         SqlError::new(SqlState::PROHIBITED_SQL_STATEMENT_ATTEMPTED, "password is required")
             .with_detail("Non-superusers must provide a password in the connection string.")

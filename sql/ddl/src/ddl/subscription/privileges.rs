@@ -3,7 +3,7 @@
 use crate::ddl::role::{self, denied};
 use sql_catalog::catalog::{ConnectionString, RoleDescriptor, SubscriptionDescriptor};
 use sql_catalog::privilege::Object;
-use sql_catalog::privilege::member::{has_privileges_of, is_superuser};
+use sql_catalog::privilege::member::{has_privileges_of, is_superuser, must_use_password};
 use sql_runtime::access::ExecContext;
 use sql_syntax::words::Privileges;
 use sql_types::Result;
@@ -55,7 +55,7 @@ fn may_omit_password(it: &SubscriptionDescriptor, cx: &ExecContext<'_>) -> Resul
 /// Checks new options or a new connection string. Each login checks too, since the owner may have changed.
 pub(super) fn check_password(it: &SubscriptionDescriptor, cx: &ExecContext<'_>) -> Result<()> {
     may_omit_password(it, cx)?;
-    if it.must_use_password(cx.txn.catalog().snapshot()) && !it.connection.has_password() {
+    if must_use_password(cx.txn.catalog().snapshot(), it) && !it.connection.has_password() {
         return Err(ConnectionString::lacks_password());
     }
     Ok(())

@@ -2,6 +2,7 @@
 
 use crate::node::{ConnectionMode, PasswordUse, PublisherConnection, SqlNode};
 use sql_catalog::catalog::{CatalogSnapshot, Column, SubscriptionDescriptor, TableDescriptor};
+use sql_catalog::privilege::member::must_use_password;
 use sql_types::quote::{quote_literal, quote_standard};
 use sql_types::types::money::lsn_in;
 use sql_types::{Result, SqlError, SqlState};
@@ -96,7 +97,7 @@ impl Publisher {
         of: &SubscriptionDescriptor,
         mode: ConnectionMode,
     ) -> Result<Publisher> {
-        let is_required = node.catalog.snapshot(of.database).is_none_or(|it| of.must_use_password(&it));
+        let is_required = node.catalog.snapshot(of.database).is_none_or(|it| must_use_password(&it, of));
         let password = if is_required { PasswordUse::Required } else { PasswordUse::Optional };
         let mut connection =
             node.publisher_connector()?.connect(&of.connection, &of.name, mode, password).await?;
