@@ -70,6 +70,7 @@ case $name in
     nesting-fuzz) python tests/nesting/fuzz.py "$@" ;;
     api-fuzz) with_server -- tests/http_api/fuzz.sh ;;
     replication) scripts/setup.sh replication; LONG=1 pytest tests/replication "$@" ;;
+    imports) LONG=1 pytest tests/replication/test_import_generated.py "$@" ;;
     rotation | vectors) LONG=1 pytest "tests/$name" "$@" ;;
     sdk) scripts/setup.sh sdk; LONG=1 pytest sdk/test "$@" ;;
     encryption)

@@ -17,8 +17,7 @@ class MigrationCase(Case):
     pg_dump = POSTGRES_15 / "pg_dump"
 
     def command(self, *options: str, url: str = "") -> list[str]:
-        schema = [] if "--schema-file" in options else [f"--pg-dump={self.pg_dump}"]
-        return [BINARY, "import", url or self.source.url, "--url", self.target.url, *schema, *options]
+        return [BINARY, "import", url or self.source.url, "--url", self.target.url, f"--pg-dump={self.pg_dump}", *options]
 
     def migrate(self, *options: str, code: int = 0, url: str = "") -> str:
         return self.program(*self.command(*options, url=url), code=code)

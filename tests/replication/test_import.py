@@ -8,8 +8,7 @@ from pathlib import Path
 
 from databases import shared
 from migration import MigrationCase
-from selection import short
-from servers import BINARY, Phantom, Postgres
+from servers import BINARY, Database, Phantom, Postgres
 
 SHOP = Path(__file__).with_name("shop.sql").read_text()
 SHOP_ROWS = [f"TABLE {name}" for name in ("customers", "orders", "audit", "events")]
@@ -30,7 +29,6 @@ class Import(MigrationCase):
         for text in texts:
             self.assertIn(text, printed)
 
-    @short
     def test_there_and_back(self) -> None:
         self.source.sql(SHOP)
         self.assert_says(self.migrate(), "copied 8 rows of 5 tables", "building index public.orders_by_state")
@@ -64,14 +62,15 @@ class Import(MigrationCase):
         self.assert_detached()
 
     def test_problems_prevent_any_change(self) -> None:
-        self.source.sql("""CREATE TABLE keyless (n int); CREATE UNLOGGED TABLE cache (); SELECT lo_create(0);
-            CREATE EXTENSION pageinspect; CREATE TABLE late (id int PRIMARY KEY DEFERRABLE)""")
+        self.source.sql("""CREATE TABLE keyless (n int); CREATE EXTENSION tcn;
+            CREATE TABLE late (id int PRIMARY KEY DEFERRABLE)""")
         self.target.sql(f"CREATE DATABASE {self.target.name}_en TEMPLATE template0 LOCALE 'en_US.UTF-8'")
         self.target.url += "_en"
+        self.target.sql("CREATE SCHEMA mine; SELECT lo_create(0)")
         for options in (["--check"], []):
             printed = self.migrate(*options, code=1)
-            self.assert_says(printed, "problem: public.keyless has no key", "problem: public.late has no key", "pageinspect")
-            self.assert_says(printed, "warning: public.cache is unlogged", "warning: large objects", "LC_COLLATE 'C.UTF-8'")
+            self.assert_says(printed, "problem: public.keyless has no key", "problem: public.late has no key", '"tcn"')
+            self.assert_says(printed, "already has large objects", "problem: locale differs", "LC_COLLATE 'C.UTF-8'")
         self.assertIsNone(self.target.value("SELECT to_regclass('keyless')"))
         self.assert_detached()
 
@@ -95,11 +94,46 @@ class Import(MigrationCase):
         printed = self.migrate(*self.schema_file("CREATE TABLE public.t (v varchar, id bigint PRIMARY KEY);"))
         self.assertIn("public.unwanted is not in the schema", printed)
         self.target.sql("UPDATE t SET v = 'b'")
-        printed = self.migrate("--cutover", "--verify", code=1)
+        printed = self.migrate("--cutover", code=1)
         self.assert_says(printed, "public.t differs: 1 row on the source, 1 in PhantomDB", "the cutover is undone")
         self.source.sql("UPDATE t SET v = 'c'; DELETE FROM unwanted")
-        self.assertIn("public.unwanted is not in PhantomDB", self.migrate("--cutover", "--verify"))
+        self.source.sql("ALTER TABLE t ALTER v SET NOT NULL")
+        self.assertIn("TABLE t in public differs:", self.migrate("--cutover", code=1))
+        printed = self.migrate("--cutover", "--verify", "--allow-difference", "TABLE t in public")
+        self.assertIn("TABLE unwanted in public differs, as in the schema file", printed)
         self.assert_detached()
+
+    def test_equal_definitions_may_print_differently(self) -> None:
+        # PostgreSQL prints this condition in another way once it has restored it.
+        self.source.sql("CREATE TABLE t (id int PRIMARY KEY, v varchar CHECK (v IN ('a', 'b')))")
+        self.migrate()
+        self.target.sql("ALTER TABLE t SET (columnar = on)")
+        for database in (self.source, self.target):
+            database.sql("CREATE INDEX ON t (id) WHERE v IN ('a', 'c')")
+        self.migrate("--verify")
+        self.source.sql("ALTER TABLE t DROP CONSTRAINT t_v_check")
+        self.assertIn("TABLE t in public differs", self.migrate("--verify", code=1))
+        self.target.sql("ALTER TABLE t DROP CONSTRAINT t_v_check")
+        self.migrate("--cutover")
+        self.assertEqual(self.target.sql("SELECT datname FROM pg_database WHERE datname ~ '^phantomdb_import'"), [])
+
+    def test_a_missing_database_and_an_unsupported_setting(self) -> None:
+        self.source.sql(f"{TABLE}; ALTER DATABASE {self.source.name} SET transform_null_equals = on")
+        server, self.target = self.target, Database(self.target.ports, f"{self.target.name}_new")
+        self.assertIn("problem: setting transform_null_equals differs", self.migrate(code=1))
+        allowed = ("--allow-difference", "setting transform_null_equals")
+        self.migrate("--check", *allowed)
+        self.assertEqual(server.sql(f"SELECT 1 FROM pg_database WHERE datname ~ '^(phantomdb_import|{self.target.name})'"), [])
+        self.assertIn("created the database", self.migrate(*allowed))
+        self.assertIn("setting transform_null_equals differs", self.migrate("--cutover", code=1))
+        self.migrate("--cutover", *allowed)
+
+    def test_many_and_long_large_objects(self) -> None:
+        self.source.sql("""SELECT lo_from_bytea(0, n::text::bytea) FROM generate_series(1, 400) AS n;
+            SELECT lo_put(lo_create(4294967295), 2097152, 'end'); COMMENT ON LARGE OBJECT 4294967295 IS 'the last'""")
+        self.migrate()
+        self.assertIn("copied 401 large objects", self.migrate("--cutover"))
+        self.assert_same("SELECT oid, md5(lo_get(oid)), obj_description(oid, 'pg_largeobject') FROM pg_largeobject_metadata")
 
     def test_changed_tables(self) -> None:
         self.source.sql(TABLE)
@@ -152,7 +186,7 @@ class Import(MigrationCase):
         self.source.sql(f"SET ROLE {role}; {TABLE}; ALTER TABLE t ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY")
         url = self.source.url.replace("postgres@", f"{role}:it's%20%5C%20{secret}@")
         printed = self.migrate("--check", url=url, code=1)
-        self.assert_says(printed, "replication role", "BYPASSRLS", f'role "{role}" does not exist', "found 3 problems")
+        self.assert_says(printed, "replication role", "BYPASSRLS", f'role "{role}" does not exist', "found 4 problems")
         self.source.sql(f"ALTER ROLE {role} REPLICATION BYPASSRLS")
         self.target.sql(f"CREATE ROLE {role}; ALTER DATABASE {self.target.name} SET log_statement = 'all'")
         printed += self.migrate(url=url)

@@ -60,7 +60,7 @@ class Live(MigrationCase):
         self.target.sql(f"UPDATE {table} SET {column} = {column} + 1 WHERE {where}")
         printed = self.migrate("--verify", code=1)
         self.assertIn(f"public.{table} differs", printed)
-        self.assertIn("differences in 1 table", printed)
+        self.assertIn("found 1 difference", printed)
         self.target.sql(f"UPDATE {table} SET {column} = {column} - 1 WHERE {where}")
 
     def cut_over(self) -> None:

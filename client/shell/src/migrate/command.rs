@@ -1,9 +1,12 @@
 //! The arguments of a migration, and the steps that they select.
 
+use super::compare::{self, Replay};
+use super::database::{self, NewDatabase};
 use super::schema::Schema;
 use super::server::Server;
 use super::state::{Phase, State};
-use super::{check, detach, tables};
+use super::tables::{self, Tables};
+use super::{check, detach, dump, privileges, settings};
 use crate::print::{count, report, say};
 use crate::{Client, Exit};
 use std::path::PathBuf;
@@ -14,10 +17,10 @@ pub(crate) struct Migrate {
     /// Database: list what stands in the way, and change nothing
     #[arg(long, group = "step")]
     check: bool,
-    /// Database: compare the rows of all tables; exit with 1 if they differ
+    /// Database: compare the schemas, settings and rows; exit with 1 if they differ
     #[arg(long, conflicts_with_all = ["check", "fall_back", "detach"])]
-    pub(super) verify: bool,
-    /// Database: wait for the source's sessions to end, make it read-only, and finish the import
+    verify: bool,
+    /// Database: wait for the source's sessions to end, make it read-only, and finish the import if both sides are equal
     #[arg(long, groups = ["step", "handover"])]
     cutover: bool,
     /// Database: after --cutover, send all changes back to the source
@@ -29,6 +32,9 @@ pub(crate) struct Migrate {
     /// Database: end the sessions that --cutover or --fall-back would wait for
     #[arg(long, requires = "handover")]
     pub(super) disconnect: bool,
+    /// Database: accept a difference, by the name that the import has printed; can be repeated
+    #[arg(long, value_name = "NAME")]
+    allow_difference: Vec<String>,
     /// Database: give up the import or the fallback, and drop its slot
     #[arg(long, group = "step")]
     detach: bool,
@@ -38,8 +44,8 @@ pub(crate) struct Migrate {
     /// Database: an edited output of pg_dump --schema-only; tables that it lacks are left out
     #[arg(long, value_name = "FILE")]
     pub(super) schema_file: Option<PathBuf>,
-    /// Database: a pg_dump that is at least as new as the source [default: the one in PATH]
-    #[arg(long, value_name = "FILE", conflicts_with = "schema_file")]
+    /// Database: pg_dump 15 or newer, or 18 for a source newer than 15 [default: the one in PATH]
+    #[arg(long, value_name = "FILE")]
     pub(super) pg_dump: Option<PathBuf>,
     /// Database: the source as PhantomDB's nodes reach it, if that differs
     #[arg(long, value_name = "URL")]
@@ -56,12 +62,15 @@ pub(super) struct Migration<'m, 'c> {
     pub(super) source: Server,
     pub(super) target: Server,
     pub(super) state: State,
+    /// The comparison in the downtime reuses this if the source's schema has not changed.
+    pub(super) replay: Option<Replay>,
 }
 
 impl Migrate {
     pub(crate) fn run(&self, client: &mut Client<'_>, url: &str) -> Result<Exit> {
-        let mut target = Server::target(client)?;
-        let state = State::lock(&mut target)?;
+        let (mut target, missing) = database::connect(client)?;
+        let state = if missing.is_some() { None } else { State::lock(&mut target)? };
+        database::drop_trials(&mut target)?;
         if state.is_none() && (self.cutover || self.fall_back || self.detach || self.verify) {
             return Err(Error::input("no import into this database is in progress"));
         }
@@ -79,18 +88,61 @@ impl Migrate {
             None => {
                 let tables = tables::list(&mut source)?;
                 let schema = Schema::read(self, &source)?;
-                let problems = check::run(client, &mut source, &mut target, &schema, &tables)?;
+                let new = NewDatabase::plan(self, &mut source, &mut target, missing)?;
+                let problems = match &new {
+                    Some(new) => database::with_trial(client, &mut target, &new.locale, |client, trial| {
+                        self.count_problems(client, &mut source, trial, &schema, &tables)
+                    })?,
+                    None => self.count_problems(client, &mut source, &mut target, &schema, &tables)?,
+                };
                 if self.check || problems > 0 {
                     say(&format!("found {}; nothing was changed", count(problems, "problem")))?;
                     return Ok(if problems > 0 { Exit::Failure } else { Exit::Success });
                 }
-                schema.create(&mut source, &mut target, &tables)?
+                if let Some(new) = new {
+                    target = new.create(self, client, target)?;
+                    target.adopt_version(&source)?;
+                    target.lock(0)?;
+                }
+                let edits = compare::edits(self, client, &source, &mut target)?;
+                schema.create(&mut source, &mut target, &tables, &edits)?
             }
         };
         state.lock_source(&mut source)?;
-        let mut migration = Migration { options: self, client, source, target, state };
+        let mut migration = Migration { options: self, client, source, target, state, replay: None };
         migration.advance().inspect_err(|_| report(&migration.state.how_to_go_on()))?;
         Ok(Exit::Success)
+    }
+
+    pub(super) fn allows(&self, difference: &str) -> bool {
+        self.allow_difference.iter().any(|name| name == difference)
+    }
+
+    /// Prints what stands in the way of an import into the session `target`.
+    fn count_problems(
+        &self,
+        client: &mut Client<'_>,
+        source: &mut Server,
+        target: &mut Server,
+        schema: &Schema,
+        tables: &Tables,
+    ) -> Result<u64> {
+        // The cutover needs a pg_dump that can read the target too.
+        dump::schema(self, target)?;
+        let mut differences = Vec::from_iter(database::different_locale(source, target)?);
+        differences.extend(settings::unsupported(source, target)?);
+        let privileges = privileges::plan(source, target)?;
+        target.execute("BEGIN")?;
+        let refusal = target.attempt(&privileges)?;
+        target.execute("ROLLBACK")?;
+        let mut problems =
+            Vec::from_iter(refusal.map(|it| format!("{}\n  in the privileges of the database", it.message)));
+        if target.exists("pg_largeobject_metadata")? {
+            problems.push("PhantomDB already has large objects; import into a new database".to_owned());
+        }
+        let others = check::run(client, source, target, schema, tables)?;
+        problems.iter().try_for_each(|text| say(&format!("problem: {text}")))?;
+        Ok(others + problems.len() as u64 + compare::print(self, "problem: ", &differences)?)
     }
 }
 

@@ -1,8 +1,9 @@
 //! Moves the application to the target. Until `Phase::CutOver`, a failure gives the source back to it.
 
 use super::command::Migration;
+use super::handover::{self, Direction};
 use super::state::{Phase, State};
-use super::{detach, handover, tables};
+use super::{detach, large_objects};
 use crate::print::say;
 use std::time::Instant;
 use transfer::Result;
@@ -10,10 +11,9 @@ use transfer::Result;
 impl Migration<'_, '_> {
     pub(super) fn cut_over(&mut self) -> Result<()> {
         self.follow()?;
-        let ours = tables::list(&mut self.target)?;
-        for name in tables::list(&mut self.source)?.keys().filter(|name| !ours.contains_key(*name)) {
-            say(&format!("warning: {name} is not in PhantomDB, and is left out"))?;
-        }
+        self.require_equal_definitions()?;
+        // The downtime then copies only the objects that have changed since.
+        large_objects::copy(&mut self.source, &mut self.target)?;
         self.prepare_fallback()?;
         handover::await_no_sessions(&mut self.source, self.options)?;
         let start = Instant::now();
@@ -34,11 +34,7 @@ impl Migration<'_, '_> {
         if self.options.keep_fallback {
             self.check_fallback_has(&tables)?;
         }
-        if self.options.verify {
-            self.verify()?;
-        }
-        handover::copy_sequences(&mut self.source, &mut self.target)?;
-        handover::refresh(handover::materialized_views(&mut self.source)?, &mut self.target)
+        self.equalize(Direction::Forward)
     }
 
     /// Undoes an unfinished cutover.

@@ -56,7 +56,7 @@ impl Migration<'_, '_> {
         let workers = self.options.jobs.map(|jobs| format!(", copy_workers = {jobs}")).unwrap_or_default();
         self.target.execute(&format!(
             "CREATE SUBSCRIPTION {name} {connection} PUBLICATION {name}
-             WITH (create_slot = false, stop_lsn = {PAUSED}{workers})"
+             WITH (create_slot = false, run_as_owner = true, stop_lsn = {PAUSED}{workers})"
         ))
     }
 

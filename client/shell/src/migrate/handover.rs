@@ -1,8 +1,10 @@
 //! The steps that move an application from one side to the other, in either direction.
 
-use super::command::Migrate;
+use super::command::{Migrate, Migration};
 use super::server::{Server, wait_until};
 use super::tables::{Name, RELATIONS};
+use super::verify::{self, REPLICATED};
+use super::{compare, large_objects, unreplicated};
 use crate::print::{count, say};
 use postgres_protocol::escape::escape_literal;
 use std::collections::BTreeSet;
@@ -14,6 +16,34 @@ const OTHER_SESSIONS: &str = "pg_stat_activity WHERE datname = current_database(
     AND pid NOT IN (SELECT pid FROM pg_stat_replication)";
 /// One statement reads or sets this many sequences.
 const SEQUENCE_BATCH: usize = 100;
+
+#[derive(Clone, Copy)]
+pub(super) enum Direction {
+    /// The application moves from the source to the target.
+    Forward,
+    Back,
+}
+
+impl Migration<'_, '_> {
+    /// Copies what replication does not carry, and fails unless both sides are then equal. The side that the application leaves must
+    /// be read-only, and the other must have caught up.
+    pub(super) fn equalize(&mut self, direction: Direction) -> Result<()> {
+        let mut differences = self.different_definitions()?;
+        let tables = verify::shared_tables(&mut self.source, &mut self.target, REPLICATED)?;
+        differences.extend(verify::different_rows(&mut self.source, &mut self.target, &tables)?);
+        compare::require_none(self.options, &differences)?;
+
+        let (from, to) = match direction {
+            Direction::Forward => (&mut self.source, &mut self.target),
+            Direction::Back => (&mut self.target, &mut self.source),
+        };
+        let mut differences = unreplicated::copy(self.options, from, to)?;
+        differences.extend(large_objects::copy(from, to)?);
+        compare::require_none(self.options, &differences)?;
+        copy_sequences(from, to)?;
+        refresh(materialized_views(from)?, to)
+    }
+}
 
 pub(super) fn await_no_sessions(server: &mut Server, options: &Migrate) -> Result<()> {
     if options.disconnect { Ok(()) } else { await_end(server, OTHER_SESSIONS) }
@@ -51,7 +81,7 @@ fn await_end(server: &mut Server, sessions: &str) -> Result<()> {
     })
 }
 
-/// Leaves out the names that `to` has no relation for, with a warning.
+/// Leaves out the names that `to` has no relation for, which is a difference that the user has allowed.
 fn present(mut names: Vec<Name>, to: &mut Server) -> Result<Vec<Name>> {
     let sql = format!("SELECT nspname, relname FROM {RELATIONS} WHERE relkind IN ('S', 'm')");
     let existing: BTreeSet<Name> = Name::query(to, &sql)?;
@@ -61,7 +91,7 @@ fn present(mut names: Vec<Name>, to: &mut Server) -> Result<Vec<Name>> {
     Ok(names)
 }
 
-pub(super) fn copy_sequences(from: &mut Server, to: &mut Server) -> Result<()> {
+fn copy_sequences(from: &mut Server, to: &mut Server) -> Result<()> {
     let sql = format!("SELECT nspname, relname FROM {RELATIONS} WHERE relkind = 'S'");
     let sequences = present(Name::query(from, &sql)?, to)?;
     for batch in sequences.chunks(SEQUENCE_BATCH) {
@@ -76,7 +106,7 @@ pub(super) fn copy_sequences(from: &mut Server, to: &mut Server) -> Result<()> {
 }
 
 /// Lists the populated materialized views. One that reads another depends on more relations, and so comes later.
-pub(super) fn materialized_views(server: &mut Server) -> Result<Vec<Name>> {
+fn materialized_views(server: &mut Server) -> Result<Vec<Name>> {
     let sql = format!(
         "WITH RECURSIVE reads (reader, relation) AS (
            SELECT oid, oid FROM pg_class WHERE relkind = 'm' AND relispopulated
@@ -87,12 +117,21 @@ pub(super) fn materialized_views(server: &mut Server) -> Result<Vec<Name>> {
     Name::query(server, &sql)
 }
 
-pub(super) fn refresh(views: Vec<Name>, to: &mut Server) -> Result<()> {
+fn refresh(views: Vec<Name>, to: &mut Server) -> Result<()> {
     for name in present(views, to)? {
         say(&format!("refreshing {name}"))?;
         // The view's query gets the settings that the application's own REFRESH would have.
-        let settings =
-            ["search_path", "timezone", "datestyle", "intervalstyle", "lc_monetary", "row_security"];
+        let settings = [
+            "bytea_output",
+            "datestyle",
+            "extra_float_digits",
+            "intervalstyle",
+            "lc_monetary",
+            "row_security",
+            "search_path",
+            "timezone",
+            "xmloption",
+        ];
         let defaults = settings.map(|setting| format!("SET LOCAL {setting} TO DEFAULT;")).concat();
         to.execute(&format!("BEGIN; {defaults} REFRESH MATERIALIZED VIEW {}; COMMIT", name.sql))?;
     }

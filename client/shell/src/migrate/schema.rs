@@ -4,71 +4,47 @@
 //! follow from foreign keys.
 
 use super::command::Migrate;
+use super::compare::{self, Edit};
 use super::server::Server;
-use super::state::{NAME_PREFIX, State};
+use super::state::State;
 use super::tables::{self, Name, RELATIONS, Tables};
-use crate::import::about;
+use super::{dump, privileges, settings};
 use crate::print::say;
-use crate::sql::split::{Dialect, Piece, Splitter};
 use postgres_protocol::escape::escape_literal;
 use std::collections::HashMap;
-use std::path::Path;
-use std::process::Command;
-use transfer::{Cause, Error, Result};
-
-/// These would end the transaction in which the schema is tried or created.
-const TRANSACTION_WORDS: [&str; 7] = ["abort", "begin", "commit", "end", "prepare", "rollback", "start"];
+use transfer::Result;
 
 pub(super) struct Schema {
-    statements: Vec<String>,
+    pub(super) statements: Vec<String>,
 }
 
 impl Schema {
     pub(super) fn read(options: &Migrate, source: &Server) -> Result<Schema> {
-        let script = match &options.schema_file {
-            Some(path) => std::fs::read(path).map_err(|error| about(path, error))?,
-            None => dump(options.pg_dump.as_deref().unwrap_or(Path::new("pg_dump")), source)?,
-        };
-        let mut statements = split(&script)?;
-        // A new pg_dump sets this also for a source that lacks it. The publications are those of other imports.
-        let unwanted = [
-            "SET transaction_timeout ".to_owned(),
-            format!("CREATE PUBLICATION {NAME_PREFIX}"),
-            format!("ALTER PUBLICATION {NAME_PREFIX}"),
-        ];
-        statements.retain(|sql| !unwanted.iter().any(|start| sql.starts_with(start)));
-        Ok(Schema { statements })
+        let script = dump::of_schema_file(options)?.map_or_else(|| dump::schema(options, source), Ok)?;
+        Ok(Schema { statements: script.into_iter().map(|statement| statement.sql).collect() })
     }
 
-    /// Runs all statements and rolls them back. Returns the tables that they made, and those statements that failed.
-    pub(super) fn try_out(&self, target: &mut Server) -> Result<(Tables, Vec<(&str, Error)>)> {
-        let mut failures = vec![];
-        target.execute("BEGIN; SAVEPOINT trial")?;
-        for sql in &self.statements {
-            match target.execute(&format!("{sql} RELEASE trial; SAVEPOINT trial")) {
-                Err(error) if error.cause == Cause::Server => {
-                    target.execute("ROLLBACK TO trial")?;
-                    failures.push((sql.as_str(), error));
-                }
-                result => result?,
-            }
-        }
-        let tables = tables::list(target)?;
-        target.execute("ROLLBACK")?;
-        Ok((tables, failures))
-    }
-
-    /// Creates the schema and the import's state in one transaction.
-    pub(super) fn create(&self, source: &mut Server, target: &mut Server, tables: &Tables) -> Result<State> {
+    /// Creates the schema, the database's settings and privileges, and the import's state in one transaction.
+    pub(super) fn create(
+        &self,
+        source: &mut Server,
+        target: &mut Server,
+        tables: &Tables,
+        edits: &[Edit],
+    ) -> Result<State> {
         // In a spread or placed cluster, building an index takes longer than maintaining it during the copy.
         let is_spread = target.exists("pg_nodes WHERE gateway")?
             || target.exists("pg_ranges WHERE placement <> 'global'")?;
         let indexes = if is_spread { HashMap::new() } else { independent_indexes(source)? };
+        let of_database = privileges::plan(source, target)? + &settings::plan(source, target)?;
+        let version =
+            target.value("SELECT reset_val FROM pg_settings WHERE name = 'phantom.postgres_version'")?;
         target.execute("BEGIN")?;
         let state = State::create(source, target)?;
         tables.iter().try_for_each(|(name, columns)| tables::record(target, name, columns))?;
-        if source.version > target.version {
-            target.alter_database(&format!("SET {}", source.version_setting()))?;
+        compare::record_edits(target, edits)?;
+        if version != target.version.to_string() {
+            target.alter_database(&format!("SET phantom.postgres_version = {}", target.version))?;
         }
         for (id, sql) in self.statements.iter().enumerate() {
             let index = indexes.get(sql).map_or("", |name| name.sql.as_str());
@@ -81,7 +57,7 @@ impl Schema {
                 ))?;
             }
         }
-        target.execute("COMMIT; RESET SESSION AUTHORIZATION")?;
+        target.execute(&format!("RESET SESSION AUTHORIZATION; {of_database} COMMIT"))?;
         target.configure()?;
         say("created the schema")?;
         Ok(state)
@@ -123,50 +99,4 @@ pub(super) fn run_deferred(target: &mut Server) -> Result<()> {
         target.execute(&done)?;
     }
     Ok(())
-}
-
-fn dump(program: &Path, source: &Server) -> Result<Vec<u8>> {
-    // The PG… variables describe the target. Other users can read a process's arguments, but not its environment.
-    let output = Command::new(program)
-        .args(["--schema-only", "--encoding=UTF8", "--no-subscriptions", "--no-tablespaces", "--no-password"])
-        .arg(format!("--dbname={}", source.conninfo().without_password))
-        .env_clear()
-        .envs(std::env::vars_os().filter(|(name, _)| !name.as_encoded_bytes().starts_with(b"PG")))
-        .envs(source.conninfo().password.iter().map(|password| ("PGPASSWORD", password)))
-        .output();
-    let mut error = match output {
-        Ok(output) if output.status.success() => return Ok(output.stdout),
-        Ok(output) => about(program, String::from_utf8_lossy(&output.stderr).trim()),
-        Err(error) => about(program, error),
-    };
-    error.hint = Some(format!("The import needs pg_dump {} or newer; --pg-dump names it.", source.version));
-    Err(error)
-}
-
-fn split(script: &[u8]) -> Result<Vec<String>> {
-    let (mut statements, mut splitter, mut dialect) = (vec![], Splitter::default(), Dialect::default());
-    for (number, mut line) in (1..).zip(script.split_inclusive(|byte| *byte == b'\n')) {
-        let refuse = |what: &str| Error::input(format!("the schema must not contain {what}")).at_line(number);
-        while let Some(piece) = splitter.feed(&mut line, dialect) {
-            match piece {
-                Piece::Command(text)
-                    if text.starts_with(b"restrict ") || text.starts_with(b"unrestrict ") => {}
-                Piece::Command(_) => return Err(refuse("commands of psql")),
-                Piece::Statement if splitter.has_inline_data => return Err(refuse("rows")),
-                Piece::Statement if TRANSACTION_WORDS.contains(&splitter.first_word()) => {
-                    return Err(refuse("transaction control"));
-                }
-                Piece::Statement => {
-                    let text = std::mem::take(&mut splitter).text;
-                    let sql = String::from_utf8(text).map_err(|_| refuse("invalid UTF-8"))?;
-                    dialect.escapes_all_strings |= sql == "SET standard_conforming_strings = off;";
-                    statements.push(sql);
-                }
-            }
-        }
-    }
-    if !splitter.first_word().is_empty() {
-        return Err(Error::input("the last statement of the schema has no end"));
-    }
-    Ok(statements)
 }

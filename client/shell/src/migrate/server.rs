@@ -5,11 +5,12 @@ use crate::print::say;
 use postgres_protocol::escape::escape_literal;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
-use transfer::{Connection, Conninfo, Error, Result, Rows};
+use transfer::{Cause, Connection, Conninfo, Error, Result, Rows};
 
 /// Both sides print values and names alike, see all rows or fail, and let no timeout end a step.
 const SETTINGS: &str = "SET search_path = ''; SET timezone = 'UTC'; SET datestyle = 'ISO, MDY';
     SET intervalstyle = postgres; SET extra_float_digits = 3; SET bytea_output = hex; SET lc_monetary = 'C';
+    SET array_nulls = on; SET xmloption = content; SET quote_all_identifiers = off;
     SET standard_conforming_strings = on; SET row_security = off; SET synchronous_commit = on;
     SET default_transaction_read_only = off; SET default_transaction_isolation = 'read committed';
     SET statement_timeout = 0; SET lock_timeout = 0; SET idle_in_transaction_session_timeout = 0;
@@ -21,9 +22,9 @@ const OLDEST_VERSION: u64 = 12;
 const LOCK_CLASS: i32 = 0x5044_4249;
 
 pub(super) struct Server {
-    connection: Connection,
+    pub(super) connection: Connection,
     pub(super) label: &'static str,
-    /// This is the major version.
+    /// This is the major version. That of the target follows [`Server::adopt_version`].
     pub(super) version: u64,
 }
 
@@ -49,6 +50,14 @@ impl Server {
         Ok(target)
     }
 
+    /// Opens a session in another database of the target.
+    pub(super) fn target_in(client: &mut Client<'_>, database: &str) -> Result<Server> {
+        let usual = client.login.database.replace(database.to_owned());
+        let server = Server::target(client);
+        client.login.database = usual;
+        server
+    }
+
     fn new(label: &'static str, connection: Result<Connection>) -> Result<Server> {
         let connection = connection.map_err(|error| labeled(label, error))?;
         let mut server = Server { connection, label, version: 0 };
@@ -61,13 +70,14 @@ impl Server {
         self.execute(SETTINGS)
     }
 
-    /// Returns the assignment that makes PhantomDB behave most like this server.
-    pub(super) fn version_setting(&self) -> String {
-        format!("phantom.postgres_version = {}", if self.version > 15 { 18 } else { 15 })
+    /// Returns the version under which PhantomDB behaves most like this server.
+    pub(super) fn emulated_version(&self) -> u64 {
+        if self.version > 15 { 18 } else { 15 }
     }
 
-    pub(super) fn adopt_version(&mut self, source: &Server) -> Result<()> {
-        self.execute(&format!("SET {}", source.version_setting()))
+    pub(super) fn adopt_version(&mut self, other: &Server) -> Result<()> {
+        self.version = other.emulated_version();
+        self.execute(&format!("SET phantom.postgres_version = {}", self.version))
     }
 
     /// Opens another session, which takes the commands of the replication protocol.
@@ -94,6 +104,16 @@ impl Server {
 
     pub(super) fn execute(&mut self, sql: &str) -> Result<()> {
         self.query(sql).map(drop)
+    }
+
+    /// Runs statements in the open transaction. If the server refuses one, they are undone and the error is returned.
+    pub(super) fn attempt(&mut self, statements: &str) -> Result<Option<Error>> {
+        match self.execute(&format!("SAVEPOINT attempt; {statements} RELEASE attempt")) {
+            Err(error) if error.cause == Cause::Server => {
+                self.execute("ROLLBACK TO attempt; RELEASE attempt").map(|()| Some(error))
+            }
+            result => result.map(|()| None),
+        }
     }
 
     /// Returns the first row, with NULL as the empty string.

@@ -5,6 +5,7 @@
 //! | `state` | one: the import's id, its source and its phase |
 //! | `tables` | the columns that each table of the source had when it was last accepted |
 //! | `deferred` | the statements of the schema that have yet to run after the copy |
+//! | `edits` | the objects that `--schema-file` has changed, with both definitions; the table exists only if there are any |
 
 use super::server::{Server, number};
 use postgres_protocol::escape::escape_literal;
