@@ -39,8 +39,11 @@ impl Schema {
         let of_database = privileges::plan(source, target)? + &settings::plan(source, target)?;
         let version =
             target.value("SELECT reset_val FROM pg_settings WHERE name = 'phantom.postgres_version'")?;
-        target.execute("BEGIN")?;
+        // The version under which a database gets its first table chooses its stems.
+        target
+            .execute(&format!("BEGIN; SET phantom.postgres_version = {}", stemmer_version(source.version)))?;
         let state = State::create(source, target)?;
+        target.adopt_version(source)?;
         tables.iter().try_for_each(|(name, columns)| tables::record(target, name, columns))?;
         compare::record_edits(target, edits)?;
         if version != target.version.to_string() {
@@ -62,6 +65,11 @@ impl Schema {
         say("created the schema")?;
         Ok(state)
     }
+}
+
+/// Returns the version whose stems the source's `tsvector` values have. PostgreSQL 16 and 17 have those of 15.
+fn stemmer_version(source_version: u64) -> u64 {
+    if source_version >= 18 { 18 } else { 15 }
 }
 
 /// Old rows may violate a constraint that is not valid. The copy checks all but foreign keys.
@@ -99,4 +107,14 @@ pub(super) fn run_deferred(target: &mut Server) -> Result<()> {
         target.execute(&done)?;
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_source_of_18_has_the_newer_stems() {
+        assert_eq!([12, 15, 16, 17, 18].map(stemmer_version), [15, 15, 15, 15, 18]);
+    }
 }
