@@ -1,6 +1,7 @@
 # Starts the two servers of docs/using/migrate.md. The source has the demo's shop, a role, an extension and a BRIN index.
 make demo
-TARGET=${URL%/*}
+TARGET=${URL%%\?*}
+TARGET=${TARGET%/*}
 SOURCE=postgresql://postgres@127.0.0.1:5433
 
 mkdir source
