@@ -165,14 +165,14 @@ pub(super) fn filled_indexes(codec: &TableCodec) -> Vec<Oid> {
     std::iter::once(codec.table.primary_key).chain(indexes).chain([Oid::NONE]).collect()
 }
 
-/// `values` has the `key_inputs` of the encoded `row`. `eval`: for the expressions of indexes.
+/// `values` has the `key_inputs` of the encoded `row`. `eval`: for the expressions of indexes. Returns the row's key.
 pub(super) async fn write_row(
     cx: &ExecContext<'_>,
     filler: &mut Filler,
     codec: &TableCodec,
     (values, row): (&[Datum], &[u8]),
     eval: &EvalContext<'_>,
-) -> Result<()> {
+) -> Result<Vec<u8>> {
     let row_id = if codec.has_row_id() { cx.node.next_row_id().await? } else { 0 };
     let key = codec.row_key(values, row_id)?;
     let shortened = move_out(codec, (&key, row), |key, value| {
@@ -184,7 +184,7 @@ pub(super) async fn write_row(
             filler.push(1 + at, &entry.key, &entry.value, entry.exclusive);
         }
     }
-    Ok(())
+    Ok(key)
 }
 
 /// Checks a predicate on every row; `error` builds the error.

@@ -1,9 +1,10 @@
 //! The rows of restored tables. They are rewritten, value by value, where a stored value of a user-defined type holds OIDs, or
 //! a key the place of an enum's label, and where the backup has those of all partitions in one place. The entries of indexes
-//! are made from the new values then.
+//! are made from the new values then. Rows that a replication slot follows take the same way, and are logged as inserts.
 
 use super::oids::Renumbering;
 use super::source::RestoreSource;
+use crate::ddl::change;
 use crate::ddl::duplicate::copy_rows;
 use crate::ddl::fill::Filler;
 use crate::ddl::migrate::partition_of;
@@ -14,7 +15,9 @@ use sql_catalog::txn_error;
 use sql_plan::expr::{CallContext, DomainRules, EvalContext};
 use sql_plan::table::{Partitions, TableCodec};
 use sql_runtime::access::ExecContext;
+use sql_runtime::capture::{follow_level, is_captured, log_row};
 use sql_state::shared::backups::SnapshotScan;
+use sql_syntax::words::TriggerEvent;
 use sql_types::types::{ArrayValue, Datum, TypeLookup, TypeRef};
 use sql_types::{Oid, Result, SqlError};
 use std::borrow::Cow;
@@ -52,9 +55,10 @@ impl Translation<'_> {
         let then = &self.source.catalog;
         let mut together: BTreeMap<Oid, Vec<Oid>> = BTreeMap::new();
         for &old in tables.iter().filter(|table| table.partitioned.is_none()) {
+            let is_followed = self.is_followed(self.new_table(old)?, cx).await?;
             match self.source.holder(old) {
                 Some(whole) => together.entry(whole).or_default().push(old.oid),
-                None if may_differ(old) => self.rows(old.oid, &[old.oid], cx).await?,
+                None if is_followed || may_differ(old) => self.rows(old.oid, &[old.oid], cx).await?,
                 None => copy_rows(&*self.source.data_snapshot, (then, old), self.new_table(old)?, cx).await?,
             }
         }
@@ -62,6 +66,16 @@ impl Translation<'_> {
             self.rows(whole, &partitions, cx).await?;
         }
         Ok(())
+    }
+
+    /// Whether a slot needs the rows of a new table. The lock makes a slot that is created later wait for them.
+    async fn is_followed(&self, new: &TableDescriptor, cx: &mut ExecContext<'_>) -> Result<bool> {
+        if new.database != cx.info.database {
+            return Ok(false);
+        }
+        change::exclude_users(cx, new).await?;
+        follow_level(self.here, new, cx);
+        Ok(is_captured(&*TableCodec::of(self.here, new.oid)?, cx.txn))
     }
 
     /// Reads the storage of one table for the rows of `wanted`: the table itself, or partitions whose rows it holds.
@@ -100,7 +114,11 @@ impl Translation<'_> {
                 filler.count_from(*first);
                 let mut row = vec![];
                 new.encode_row(&values, &mut row)?;
-                write_row(cx, &mut filler, new, (&values, &row), &eval).await?;
+                let key = write_row(cx, &mut filler, new, (&values, &row), &eval).await?;
+                if new.table.database == cx.info.database && is_captured(new, cx.txn) {
+                    log_row(cx, new, TriggerEvent::Insert, [Some((&key[..], &row[..])), None])?;
+                    cx.txn.open(cx.node).spill_if_needed().await.map_err(txn_error)?;
+                }
                 filler.write_if_full(cx).await?;
             }
             cx.cancel.check()?;
