@@ -5,7 +5,7 @@ use sql_types::{Oid, Result, SqlError, SqlState};
 
 use super::sagas::SAGA_SCHEMA;
 use super::{
-    Capture, CatalogSnapshot, Descriptor, IndexDescriptor, Persistence, PublicationDescriptor,
+    Capture, CatalogSnapshot, Column, Descriptor, IndexDescriptor, Persistence, PublicationDescriptor,
     PublicationMember, TableDescriptor,
 };
 
@@ -20,6 +20,16 @@ pub struct PublishedAs<'c> {
     /// The column list and the row filter are over the target.
     pub columns: Option<&'c [i16]>,
     pub filter: Option<&'c str>,
+}
+
+impl<'c> PublishedAs<'c> {
+    /// The columns of the target that are sent. A column list takes precedence over `publish_generated_columns`.
+    pub fn sent_columns(self) -> impl Iterator<Item = &'c Column> {
+        self.target.live_columns().filter(move |column| match self.columns {
+            Some(listed) => listed.contains(&column.number),
+            None => column.generated.is_none() || self.publication.sends_generated && !column.is_virtual,
+        })
+    }
 }
 
 impl Descriptor {

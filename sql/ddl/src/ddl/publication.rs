@@ -12,6 +12,7 @@ use sql_catalog::catalog::{CatalogSnapshot, Descriptor, PublicationDescriptor};
 use sql_catalog::privilege::Object;
 use sql_catalog::privilege::member::is_superuser;
 use sql_runtime::access::ExecContext;
+use sql_runtime::node::require_format;
 use sql_syntax::ddl::{AlterAction, CreatePublication, PublicationChange};
 use sql_syntax::words::{Privileges, TriggerEvent};
 use sql_types::{Result, SqlError, SqlState};
@@ -38,9 +39,10 @@ pub(super) async fn create(create: &CreatePublication, cx: &mut ExecContext<'_>)
         all_tables: create.all_tables,
         actions: ACTIONS.map(|(_, action)| action).to_vec(),
         via_root: false,
+        sends_generated: false,
         comment: None,
     };
-    set_options(&mut publication, &create.options)?;
+    set_options(&mut publication, &create.options, cx)?;
     change::create(cx, Descriptor::Publication(publication.clone())).await?;
     members::alter(&publication, PublicationChange::Add, &create.objects, cx).await
 }
@@ -57,7 +59,7 @@ pub(super) async fn alter(name: &ObjectName, action: &AlterAction, cx: &mut Exec
             }
         }
         AlterAction::SetOptions(options) => {
-            set_options(&mut publication, options)?;
+            set_options(&mut publication, options, cx)?;
             check_partitioned(&publication, cx.txn.catalog().snapshot())?;
         }
         AlterAction::Publish(how, objects) => {
@@ -94,7 +96,11 @@ fn has_schema(publication: &PublicationDescriptor, catalog: &CatalogSnapshot) ->
         .any(|(_, oid)| catalog.get(oid).is_some_and(|it| it.membership(publication.oid).is_some()))
 }
 
-fn set_options(publication: &mut PublicationDescriptor, options: &[(String, String)]) -> Result<()> {
+fn set_options(
+    publication: &mut PublicationDescriptor,
+    options: &[(String, String)],
+    cx: &ExecContext<'_>,
+) -> Result<()> {
     for (at, (name, value)) in options.iter().enumerate() {
         if options[..at].iter().any(|(earlier, _)| earlier == name) {
             return Err(syntax_error("conflicting or redundant options"));
@@ -106,14 +112,16 @@ fn set_options(publication: &mut PublicationDescriptor, options: &[(String, Stri
             ("publish_via_partition_root", _) => {
                 return Err(syntax_error(format!("{name} requires a Boolean value")));
             }
-            ("publish_generated_columns", "none") => {}
+            ("publish_generated_columns", "none") => publication.sends_generated = false,
             ("publish_generated_columns", "stored") => {
-                return Err(SqlError::not_built("publishing generated columns"));
+                require_format(&cx.node.db, "a published generated column")?;
+                publication.sends_generated = true;
             }
             ("publish_generated_columns", _) => {
                 return Err(syntax_error(format!(
                     "invalid value for publication parameter \"{name}\": \"{value}\""
-                )));
+                ))
+                .with_detail("Valid values are \"none\" and \"stored\"."));
             }
             _ => return Err(syntax_error(format!("unrecognized publication parameter: \"{name}\""))),
         }

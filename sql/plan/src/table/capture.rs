@@ -3,6 +3,7 @@
 use sql_bind::bind::{TextKind, stored_mentions};
 use sql_catalog::catalog::{CatalogSnapshot, PublishedAs, TableDescriptor, TablespaceDescriptor};
 use sql_syntax::words::{ReplicaIdentity, TriggerEvent};
+use sql_types::version::Behavior;
 use sql_types::{Result, SqlError, SqlState};
 
 #[derive(Debug)]
@@ -15,7 +16,14 @@ pub struct TableCapture {
     /// The positions of the columns of its replica identity.
     pub identity: Option<Vec<usize>>,
     /// The published actions for which that identity is not enough.
-    refused: Vec<(TriggerEvent, SqlError)>,
+    refused: Vec<(TriggerEvent, Refusal)>,
+}
+
+#[derive(Debug)]
+enum Refusal {
+    Always(SqlError),
+    /// The identity has a generated column that is not sent. PostgreSQL 15 allows that.
+    ForGenerated(SqlError),
 }
 
 impl TableCapture {
@@ -41,11 +49,14 @@ impl TableCapture {
 
     /// Fails with 55000 or 42P10 if a subscriber could not repeat such a change.
     #[inline]
-    pub fn allow(&self, event: TriggerEvent) -> Result<()> {
-        self.refused
-            .iter()
-            .find(|(refused, _)| *refused == event)
-            .map_or(Ok(()), |(_, error)| Err(error.clone()))
+    pub fn allow(&self, event: TriggerEvent, behavior: &Behavior) -> Result<()> {
+        match self.refused.iter().find(|(refused, _)| *refused == event) {
+            Some((_, Refusal::Always(error))) => Err(error.clone()),
+            Some((_, Refusal::ForGenerated(error))) if behavior.publishes_generated_columns => {
+                Err(error.clone())
+            }
+            _ => Ok(()),
+        }
     }
 }
 
@@ -54,7 +65,7 @@ fn refusal(
     identity: Option<&[usize]>,
     event: TriggerEvent,
     catalog: &CatalogSnapshot,
-) -> Option<SqlError> {
+) -> Option<Refusal> {
     let published: Vec<_> =
         catalog.publications_of(table).filter(|it| it.publication.actions.contains(&event)).collect();
     if published.is_empty() || table.partitioned.is_some() {
@@ -79,17 +90,26 @@ fn refusal(
     let omits_key = |it: &PublishedAs<'_>| {
         it.columns.is_some_and(|listed| is_full || key_of(it).iter().any(|number| !listed.contains(number)))
     };
-    let detail = if !is_full && published.iter().any(filters_by_others) {
-        "Column used in the publication WHERE expression is not part of the replica identity."
-    } else if published.iter().any(omits_key) {
-        "Column list used by the publication does not cover the replica identity."
-    } else {
-        return identity.is_none().then(|| {
-            let message =
-                format!("{cannot} because it does not have a replica identity and publishes {plural}");
-            SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
-                .with_hint(format!("To enable {gerund} the table, set REPLICA IDENTITY using ALTER TABLE."))
-        });
-    };
-    Some(SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, cannot).with_detail(detail))
+    let omits_generated =
+        |it: &PublishedAs<'_>| key_of(it).iter().any(|key| it.sent_columns().all(|sent| sent.number != *key));
+    let detail =
+        if !is_full && published.iter().any(filters_by_others) {
+            "Column used in the publication WHERE expression is not part of the replica identity."
+        } else if published.iter().any(omits_key) {
+            "Column list used by the publication does not cover the replica identity."
+        } else if published.iter().any(omits_generated) {
+            let detail = "Replica identity must not contain unpublished generated columns.";
+            return Some(Refusal::ForGenerated(
+                SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, cannot).with_detail(detail),
+            ));
+        } else {
+            return identity.is_none().then(|| {
+                let message =
+                    format!("{cannot} because it does not have a replica identity and publishes {plural}");
+                Refusal::Always(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message).with_hint(
+                    format!("To enable {gerund} the table, set REPLICA IDENTITY using ALTER TABLE."),
+                ))
+            });
+        };
+    Some(Refusal::Always(SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, cannot).with_detail(detail)))
 }

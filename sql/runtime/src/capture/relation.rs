@@ -1,7 +1,7 @@
 //! A table as a reader's publications show it: under which name, with which actions, rows and columns.
 
 use sql_bind::bind::bind_stored_expr;
-use sql_catalog::catalog::{CatalogSnapshot, Column, ColumnMap, PublishedAs, TableDescriptor, schema_name};
+use sql_catalog::catalog::{CatalogSnapshot, ColumnMap, PublishedAs, TableDescriptor, schema_name};
 use sql_plan::expr::{Compiled, EvalContext, compile};
 use sql_plan::table::TableCodec;
 use sql_syntax::words::{ReplicaIdentity, TriggerEvent};
@@ -12,7 +12,7 @@ use std::sync::Arc;
 /// The changes that a reader wants.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Selection {
-    /// Unlike a publication, this includes generated columns.
+    /// Unlike a publication, this always includes generated columns.
     AllTables,
     AllPublications,
     Publications(Vec<String>),
@@ -222,12 +222,7 @@ fn common_columns<'c>(
     all: &[PublishedAs<'c>],
     catalog: &CatalogSnapshot,
 ) -> Result<Vec<&'c str>> {
-    let names = |it: &PublishedAs<'c>| -> Vec<&'c str> {
-        let is_sent = |column: &&Column| {
-            column.generated.is_none() && it.columns.is_none_or(|listed| listed.contains(&column.number))
-        };
-        it.target.live_columns().filter(is_sent).map(|column| &column.name[..]).collect()
-    };
+    let names = |it: &PublishedAs<'c>| Vec::from_iter(it.sent_columns().map(|column| &column.name[..]));
     let common = names(first);
     if all.iter().all(|other| names(other) == common) {
         return Ok(common);

@@ -37,7 +37,7 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let row = |it: &PublicationDescriptor| {
         let mut row = vec![oid(it.oid), name(&it.name), oid(it.owner), flag(it.all_tables)];
         row.extend([Insert, Update, Delete, Truncate].map(|action| flag(it.actions.contains(&action))));
-        row.push(flag(it.via_root));
+        row.extend([flag(it.via_root), Datum::text(if it.sends_generated { "s" } else { "n" })]);
         row
     };
     Ok(cx.catalog.publications().map(row).collect())
@@ -59,11 +59,12 @@ pub(super) fn schemas(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
 pub(super) fn tables(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let names = cx.names();
     let rows = cx.catalog.publications().flat_map(|it| cx.catalog.published_tables(it)).map(|it| {
-        let listed = it
-            .target
-            .live_columns()
-            .filter(|column| it.columns.is_none_or(|all| all.contains(&column.number)));
-        let columns: Vec<Datum> = listed.map(|column| name(&column.name)).collect();
+        let listed: Vec<_> = match it.columns.is_some() || cx.session.behavior().publishes_generated_columns {
+            true => it.sent_columns().collect(),
+            // PostgreSQL 15 also shows the generated columns, which it does not send.
+            false => it.target.live_columns().collect(),
+        };
+        let columns: Vec<Datum> = listed.into_iter().map(|column| name(&column.name)).collect();
         let shown =
             |text| expression::shown(&names, it.target, StoredExprKind::Predicate, text, Style::Plain);
         vec![
@@ -98,12 +99,11 @@ pub(crate) fn tables_of_all(names: &Names<'_>, publications: &[&str]) -> Result<
     let listed: HashSet<Oid> = tables.iter().map(|it| it.target.oid).collect();
     tables.retain(|it| !ancestors(names, it.target.oid).iter().skip(1).any(|above| listed.contains(above)));
     let rows = tables.into_iter().map(|it| {
-        let sent = it.target.live_columns().filter(|column| column.generated.is_none());
-        let sent: Vec<i16> = sent.map(|column| column.number).collect();
+        let sent: Vec<i16> = it.sent_columns().map(|column| column.number).collect();
         Datum::record(vec![
             (Oid::OID, oid(it.publication.oid)),
             (Oid::OID, oid(it.target.oid)),
-            (Oid::INT2VECTOR, column_list(it.columns.or((!sent.is_empty()).then_some(sent.as_slice())))),
+            (Oid::INT2VECTOR, column_list((!sent.is_empty()).then_some(sent.as_slice()))),
             (Oid::PG_NODE_TREE, row_filter(it.filter)),
         ])
     });

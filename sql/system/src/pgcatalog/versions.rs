@@ -24,7 +24,6 @@ fn derivation(table: &VirtualTable, column: &VirtualColumn) -> Derivation {
         ("colllocale", _) => table.column("colliculocale").map_or(null, Derivation::Renamed),
         ("datlocale", _) => table.column("daticulocale").map_or(null, Derivation::Renamed),
         ("rule_number", _) => Derivation::RowNumber,
-        ("pubgencols", _) => Derivation::Constant(Datum::text("n")),
         ("conenforced", _) => Derivation::Constant(Datum::Bool(true)),
         (name, Oid::INT2) => table.column(name).map_or(null, Derivation::Narrowed),
         // The others are flags and counters of things that this server does not have.
@@ -72,6 +71,10 @@ pub(super) fn report_incomplete_dump(table: &VirtualTable, cx: &CatalogCx<'_>) -
         "pg_attrdef" if !behavior.children_override_generation => {
             ("a child's own generation expression", overrides_generation)
         }
+        "pg_publication" if !behavior.publishes_generated_columns => (
+            "publish_generated_columns",
+            |_, it| matches!(it, Descriptor::Publication(it) if it.sends_generated),
+        ),
         "pg_default_acl" if !behavior.has_maintain_privilege => {
             ("the privilege MAINTAIN", |_, it| it.grants_maintain())
         }

@@ -15,6 +15,7 @@ use super::objects::part_of;
 use super::{SetTable, SystemContext};
 use crate::pgcatalog::comment::{PG_TRIGGER, PG_TYPE};
 use crate::pgcatalog::depend::{PG_ATTRDEF, PG_POLICY};
+use crate::pgcatalog::publication::{PG_PUBLICATION_NAMESPACE, PG_PUBLICATION_REL, membership};
 
 pub(super) const SETS: SetTable =
     &[("pg_event_trigger_ddl_commands", ddl_commands), ("pg_event_trigger_dropped_objects", dropped_objects)];
@@ -102,6 +103,14 @@ fn address_of(names: &Names<'_>, address: ObjectAddress, found: &Identified) -> 
     }
     if let Some(cast) = catalog.casts().iter().find(|cast| cast.oid == address.object) {
         return (vec![ty(cast.source)], vec![ty(cast.target)]);
+    }
+    if matches!(address.class, PG_PUBLICATION_REL | PG_PUBLICATION_NAMESPACE)
+        && let Some((holder, publication)) = membership(catalog, address.class, address.object)
+    {
+        let (schema, table) =
+            names.relation(holder).map_or((holder, None), |(schema, name)| (schema, Some(name)));
+        let words = names.schema(schema).into_iter().chain(table).map(str::to_owned).collect();
+        return (words, vec![publication.to_owned()]);
     }
     match (catalog.get(address.object).map(|it| &**it), part_of(catalog, address.class, address.object)) {
         (Some(Descriptor::Function(it)), _) => {

@@ -15,6 +15,9 @@ pub struct PublicationDescriptor {
     pub actions: Vec<TriggerEvent>,
     /// The option `publish_via_partition_root`.
     pub via_root: bool,
+    /// The option `publish_generated_columns` is `stored`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub sends_generated: bool,
     pub comment: Option<String>,
 }
 

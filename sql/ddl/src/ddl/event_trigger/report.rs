@@ -6,8 +6,9 @@ use rustc_hash::FxHashSet;
 use sql_catalog::catalog::{CatalogSnapshot, Descriptor, TypeDefinition};
 use sql_runtime::access::ExecContext;
 use sql_state::info::event::{DdlCommand, DroppedObject, ObjectAddress};
-use sql_syntax::Body;
 use sql_syntax::access::{AccessStatement, Targets};
+use sql_syntax::ddl::AlterAction;
+use sql_syntax::{Body, DdlStatement};
 use sql_system::pgcatalog::address::{Part, PartKind, parts};
 use sql_types::Oid;
 use std::collections::BTreeSet;
@@ -61,7 +62,9 @@ impl<'s> Report<'s> {
         let mut gone = self.only_in(&self.before, after, cx);
         gone.retain(|part| !matches!(part.kind, PartKind::Column(_)) || after.get(part.holder).is_some());
         let is_original = |part: &Part<'_>| {
-            self.subjects.contains(&part.address) || self.dropped_parts.contains(&part.address)
+            self.subjects.contains(&part.address)
+                || self.dropped_parts.contains(&part.address)
+                || self.changes_members()
         };
         let requested: Vec<Object> =
             gone.iter().filter(|part| is_original(part)).map(|it| self.object(it)).collect();
@@ -109,6 +112,13 @@ impl<'s> Report<'s> {
         }
         let after = cx.txn.catalog().snapshot();
         let mut new = self.only_in(after, &self.before, cx);
+        if self.changes_members() {
+            // Memberships get their OIDs in the order in which they are added.
+            new.sort_by_key(|member| member.address.object);
+            let command =
+                |it: &Part<'_>| DdlCommand::OnObject { tag: self.tag.to_owned(), address: it.address };
+            return new.iter().map(command).collect();
+        }
         new.retain(|part| matches!(part.kind, PartKind::Whole | PartKind::Statistics | PartKind::Cast));
         let is_serial = |part: &Part<'_>| after.sequence(part.holder).is_some_and(|it| it.owned_by.is_some());
         let (serials, new): (Vec<_>, Vec<_>) =
@@ -130,6 +140,12 @@ impl<'s> Report<'s> {
             .into_iter()
             .map(|(tag, address)| DdlCommand::OnObject { tag: tag.to_owned(), address })
             .collect()
+    }
+
+    /// Whether it adds, sets or drops the tables and schemas of a publication. Then each of those is a subject.
+    fn changes_members(&self) -> bool {
+        let Body::OwnDdl(definition) = self.body else { return false };
+        matches!(&**definition, DdlStatement::Alter { actions, .. } if matches!(actions[..], [AlterAction::Publish(..)]))
     }
 
     /// What the command names, else the first object that it has made, else the one that OR REPLACE has written.

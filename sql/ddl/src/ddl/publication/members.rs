@@ -11,6 +11,7 @@ use sql_catalog::catalog::{
 };
 use sql_catalog::ir::TABLE_OID;
 use sql_runtime::access::ExecContext;
+use sql_runtime::node::require_format;
 use sql_syntax::ddl::{PublicationChange, PublicationObjects, PublicationTable};
 use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::Ident;
@@ -216,7 +217,7 @@ fn table_member(
         }));
     }
     let filter = clause.filter.as_ref().map(|it| filter::stored(it, table, cx)).transpose()?;
-    let columns = clause.columns.as_ref().map(|it| column_list(it, table)).transpose()?;
+    let columns = clause.columns.as_ref().map(|it| column_list(it, table, cx)).transpose()?;
     Ok(PublicationMember { oid: Oid::NONE, publication: publication.oid, columns, filter })
 }
 
@@ -245,15 +246,21 @@ fn unpublishable(name: &str, kind: &str) -> SqlError {
         .with_detail(format!("This operation is not supported for {kind}s."))
 }
 
-fn column_list(listed: &[Ident], table: &TableDescriptor) -> Result<Vec<i16>> {
+fn column_list(listed: &[Ident], table: &TableDescriptor, cx: &ExecContext<'_>) -> Result<Vec<i16>> {
     let mut numbers = vec![];
     for name in listed.iter().map(fold) {
         let (code, problem) = match table.column_named(&name) {
-            Some(column) if column.generated.is_some() => {
+            Some(column) if column.generated.is_some() && !cx.info.behavior().publishes_generated_columns => {
                 (SqlState::INVALID_COLUMN_REFERENCE, "cannot use generated")
+            }
+            Some(column) if column.generated.is_some() && column.is_virtual => {
+                (SqlState::INVALID_COLUMN_REFERENCE, "cannot use virtual generated")
             }
             Some(column) if numbers.contains(&column.number) => (SqlState::DUPLICATE_OBJECT, "duplicate"),
             Some(column) => {
+                if column.generated.is_some() {
+                    require_format(&cx.node.db, "a published generated column")?;
+                }
                 numbers.push(column.number);
                 continue;
             }

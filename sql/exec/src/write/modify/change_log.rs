@@ -18,7 +18,9 @@ impl ModifyExecutor<'_, '_> {
         if codec.capture.allows_all() {
             return Ok(());
         }
-        self.statement_events().into_iter().try_for_each(|event| codec.capture.allow(event))
+        self.statement_events()
+            .into_iter()
+            .try_for_each(|event| codec.capture.allow(event, self.cx.info.behavior()))
     }
 
     /// Logs a row of the current table that has just been inserted, updated or deleted.
