@@ -101,7 +101,7 @@ case $1 in
         export OLDER RUST_MIN_STACK=33554432
         system_test failover --older "$OLDER" --faults upgrade --rounds 3 --rate 30
         system_test failover --older "$OLDER" --faults upgrade --rounds 3 --rate 30 --spread
-        pytest docs/test tests/encryption -k 'upgrade or older'
+        pytest docs/test tests/encryption tests/replication/test_upgrade.py -k 'upgrade or older'
         ;;
     console) console/run.sh test ;;
     *) echo "there is no part $1; tests/README.md lists them" >&2; exit 2 ;;

@@ -17,6 +17,7 @@
 //! | `0x02 · 1 u64 BE · 0x1b` | the epochs of gateways that may resume: `StoredEpochs` of `txn.proto` |
 //! | `0x02 · 1 u64 BE · 0x1f` | timestamp of the last recovery from one node that may have torn commits, u64 BE |
 //! | `0x02 · 1 u64 BE · 0x20` | the `timeline` |
+//! | `0x02 · 1 u64 BE · 0x28` | limit of the change log's LSNs, u64 BE |
 //!
 //! Each is stored as the one version at `Ts::ZERO` (`storage::mvcc`), written in place: replicated
 //! state that is not multi-version, under a key that engines can treat like any other.
@@ -64,6 +65,7 @@ const ROTATION: u8 = 0x1a;
 const EPOCHS: u8 = 0x1b;
 const TORN_RECOVERY: u8 = 0x1f;
 const TIMELINE: u8 = 0x20;
+const LSN_LIMIT: u8 = 0x28;
 /// First tag byte of range-local keys that the layer above names.
 pub const UPPER_TAGS: u8 = 0x80;
 
@@ -239,6 +241,21 @@ pub fn store_epochs(record: &[u8]) -> WriteBatch {
 
 pub fn stored_epochs(snapshot: &AnySnapshot) -> Result<Option<Vec<u8>>> {
     get(snapshot, &range_local(META, EPOCHS))
+}
+
+pub(crate) fn lsn_limit() -> Vec<u8> {
+    range_local(META, LSN_LIMIT)
+}
+
+/// The batch of the meta group that replaces the limit of LSNs.
+pub fn store_lsn_limit(limit: u64) -> WriteBatch {
+    let mut batch = WriteBatch::new();
+    put(&mut batch, lsn_limit(), &limit.to_be_bytes());
+    batch
+}
+
+pub fn stored_lsn_limit(snapshot: &AnySnapshot) -> Result<Option<u64>> {
+    get_u64(snapshot, &lsn_limit())
 }
 
 /// Whether `Members` has a copy of what a key of the engine holds.

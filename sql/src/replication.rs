@@ -1,7 +1,7 @@
 //! The sending side of logical replication.
 //!
 //! A session acquires a `slot`. Its `stream` reads the change log from the slot's position, and decodes each entry. An `output`
-//! plugin, `pgoutput` or `wal2json`, turns the changes into messages. They leave in one of two ways:
+//! plugin, `pgoutput`, `wal2json` or `test_decoding`, turns the changes into messages. They leave in one of two ways:
 //! - `command` parses the commands of a replication connection, and `sender` serves START_REPLICATION;
 //! - `functions` has the SQL functions, and `changes` has `pg_changes`, which needs no plugin.
 //!
@@ -16,6 +16,7 @@ pub(crate) mod retention;
 mod sender;
 pub(crate) mod slot;
 mod stream;
+mod test_decoding;
 mod wal2json;
 
 pub use sender::{Backlog, Sender};

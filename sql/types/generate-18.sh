@@ -21,11 +21,11 @@ create temp table added as
     where oid < 10000 and oid::text not in (select oid from old_pg_proc) and 'internal'::regtype <> all (proargtypes)
         and (proname, proargtypes::text) not in (select proname, proargtypes from old_pg_proc)
         and proname !~ '^(binary_upgrade|pg_stat_get|gist_)|hash'
-    union all values (3261, 9000), (3262, 9001);
--- The forms of 15 stand for the defaults of those two.
+    union all values (3261, 9000), (3262, 9001), (3577, 9003), (3578, 9004), (3786, 9005);
+-- The forms of 15 stand for the defaults of the first two.
 copy (select $(header pg_proc | sed 's/^oid/ours/; s/prosupport/0/; s/prosqlbody/null/;
-        s/pronargdefaults/case ours when theirs then & else 0 end/;
-        s/proargdefaults/case ours when theirs then pg_get_expr(&, 0) end/')
+        s/pronargdefaults/case when ours not in (9000, 9001) then & else 0 end/;
+        s/proargdefaults/case when ours not in (9000, 9001) then pg_get_expr(&, 0) end/')
     from added join pg_proc on oid = theirs order by 1) to stdout \g v18/pg_proc.tsv
 copy (select $(header pg_aggregate | sed -E 's/agg[a-z]*fn(oid)?/&::oid/g')
     from added join pg_aggregate on aggfnoid = theirs order by 1) to stdout \g v18/pg_aggregate.tsv

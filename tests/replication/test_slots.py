@@ -51,12 +51,16 @@ SELECT end_lsn < 'FFFFFFFF/0' FROM pg_replication_slot_advance('copied', 'FFFFFF
 {KINDS}peek_binary_changes('s', NULL, NULL, {OPTIONS}, 'binary', 'maybe')
 SELECT * FROM pg_logical_slot_peek_changes('s', NULL, NULL, {OPTIONS})
 SELECT pg_drop_replication_slot('missing')
+SELECT pg_stat_reset_replication_slot('missing')
+SELECT pg_stat_reset_replication_slot('s')
+SELECT total_txns FROM pg_stat_replication_slots WHERE slot_name = 's'
 CREATE ROLE plain; SET ROLE plain
 {CREATE}('denied', 'pgoutput')
 {KINDS}peek_binary_changes('s', NULL, NULL, {OPTIONS})
 SELECT pg_replication_slot_advance('s', '0/1')
 SELECT pg_copy_logical_replication_slot('s', 'denied')
 SELECT pg_drop_replication_slot('s')
+SELECT pg_stat_reset_replication_slot(NULL)
 {VIEW}
 RESET ROLE; DROP ROLE plain
 {CREATE}('temporary', 'pgoutput', true)
@@ -134,6 +138,46 @@ class Slots(Case):
         for options in (f"format-version {version} {more}".split() for version in (1, 2) for more in WAL2JSON_OPTIONS):
             with self.subTest(options):
                 self.assertEqual(printed(self.phantom, options), printed(self.postgres, options))
+
+    def test_test_decoding_prints_what_the_extension_prints(self):
+        peek = "SELECT data FROM pg_logical_slot_peek_changes('s', NULL, NULL, 'include-xids', '0', 'skip-empty-xacts', '1')"
+        for database in (self.phantom, self.postgres):
+            database.sql(f"{WAL2JSON_TABLES}; CREATE TABLE texts (b bit(2), c char(2))")
+            database.sql(f"{CREATE}('s', 'test_decoding')")
+            database.sql(f"{WAL2JSON_CHANGES}; INSERT INTO texts VALUES ('10', ''''); TRUNCATE texts CASCADE")
+            self.assert_fails(database, peek.replace("include-xids", "unknown"), "22023")
+        self.assertEqual(self.phantom.sql(peek), self.postgres.sql(peek))
+
+    def test_the_distance_of_lsns_follows_the_size_of_the_changes(self):
+        db, lag = self.with_slot(self.phantom), "SELECT pg_current_wal_lsn() - confirmed_flush_lsn FROM pg_replication_slots"
+        db.sql("INSERT INTO t VALUES (1); COMMIT; SELECT pg_sleep(0.05); INSERT INTO t VALUES (2)")
+        self.assertLess(db.value(lag), 10_000)
+        emitted = db.value("SELECT pg_logical_emit_message(false, 'p', repeat('x', 100000), flush => true)")
+        self.assertEqual(db.value("SELECT lsn FROM pg_changes('s') WHERE operation = 'message'"), emitted)
+        self.assertTrue(100_000 < db.value(lag) < 300_000)
+        self.assertTrue(db.value("SELECT redo_wal_file = pg_walfile_name(redo_lsn + 1) FROM pg_control_checkpoint()"))
+
+    def test_a_publication_may_send_stored_generated_columns(self):
+        db = self.phantom
+        db.sql("""SET phantom.postgres_version = 18;
+            CREATE TABLE t (id int, s int GENERATED ALWAYS AS (id * 2) STORED, v int GENERATED ALWAYS AS (id * 3) VIRTUAL);
+            CREATE PUBLICATION plain FOR TABLE t; CREATE PUBLICATION listed FOR TABLE t (s);
+            CREATE PUBLICATION stored FOR TABLE t WITH (publish_generated_columns = stored)""")
+        db.sql(f"{CREATE}('s', 'pgoutput')")
+        db.sql("INSERT INTO t VALUES (1)")
+        read = "SELECT new_row FROM pg_changes('s', publications => %s)"
+        self.assertEqual([db.value(read, [it]) for it in ("plain", "listed", "stored")], [{"id": 1}, {"s": 2}, {"id": 1, "s": 2}])
+
+    def test_a_restored_table_arrives_as_inserts(self):
+        node = self.enterContext(Phantom())
+        db, backups = self.with_slot(node.admin), f"{node.directory}/backups"
+        rows = [{"id": 1, "v": "a"}, {"id": 2, "v": os.urandom(100_000).hex()}]
+        db.sql("INSERT INTO t VALUES (1, 'a'), (2, %s)", rows[1]["v"])
+        db.sql("BACKUP CLUSTER TO %s", backups)
+        db.sql("DROP TABLE t; SELECT pg_replication_slot_advance('s', pg_current_wal_lsn())")
+        db.sql("RESTORE TABLE t FROM %s", backups)
+        self.assertEqual(db.sql("SELECT operation, new_row FROM pg_changes('s')"), [("insert", row) for row in rows])
+        self.assertEqual(db.value("SELECT v FROM t WHERE id = 2"), rows[1]["v"])
 
     def test_pg_changes_repeats_whole_transactions_until_they_are_acknowledged(self):
         db = self.with_slot(self.phantom)

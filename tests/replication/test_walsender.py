@@ -47,7 +47,7 @@ class Walsender(Case):
         ours, theirs = walsender(self, self.phantom), walsender(self, self.postgres)
         for command in MALFORMED:
             self.assertEqual(outcome(ours, command), outcome(theirs, command), command)
-        for kind in ("PHYSICAL", "LOGICAL test_decoding", "LOGICAL pgoutput (TWO_PHASE)"):
+        for kind in ("PHYSICAL", "LOGICAL decoderbufs", "LOGICAL pgoutput (TWO_PHASE)"):
             self.assertEqual(outcome(ours, f"CREATE_REPLICATION_SLOT s {kind}"), "0A000")
         ours.execute("CREATE_REPLICATION_SLOT s LOGICAL wal2json")
         self.assertEqual(outcome(ours, "START_REPLICATION SLOT s LOGICAL FFFFFFFF/0"), "55000")
@@ -82,6 +82,40 @@ class Walsender(Case):
             cursor = walsender(self, db)
             cursor.start_replication("s", start_lsn=start)
             self.assertEqual(ids(receive(cursor).payload), expected)
+
+    def test_a_consumer_may_add_the_length_of_a_message_to_its_lsn(self):
+        db, cursor, options = self.phantom, walsender(self, self.phantom), {"format-version": "2"}
+        db.sql(TABLE)
+        cursor.create_replication_slot("s", output_plugin="wal2json")
+        db.sql("INSERT INTO t VALUES (1), (2)")
+        start = 0
+        for handled in ("BI", "BII", "BIIC"):
+            cursor.start_replication("s", start_lsn=start, options=options)
+            messages = [receive(cursor) for _ in handled]
+            self.assertEqual("".join(json.loads(it.payload)["action"] for it in messages), handled)
+            start = messages[-1].data_start + len(messages[-1].payload)
+            cursor.connection.close()
+            db.until("SELECT active FROM pg_replication_slots", False)
+            cursor = walsender(self, db)
+        # This lies beyond the end of the log.
+        cursor.start_replication("s", start_lsn=start)
+        db.sql("INSERT INTO t VALUES (3)")
+        self.assertEqual(ids(receive(cursor).payload), [3])
+
+    def test_the_column_failover_shows_what_was_asked_for(self):
+        cursor = walsender(self, self.phantom, options="-c phantom.postgres_version=18")
+        create = "SELECT pg_create_logical_replication_slot('s', 'pgoutput'"
+        for command, expected in (
+            ("CREATE_REPLICATION_SLOT s LOGICAL pgoutput (FAILOVER)", True),
+            ("ALTER_REPLICATION_SLOT s (FAILOVER false)", False),
+            ("ALTER_REPLICATION_SLOT s (FAILOVER true, TWO_PHASE false)", True),
+            (f"SELECT pg_drop_replication_slot('s'); {create}, temporary => false)", False),
+            (f"SELECT pg_drop_replication_slot('s'); {create}, failover => true)", True),
+        ):
+            cursor.execute(command)
+            self.assertEqual(outcome(cursor, "SELECT failover FROM pg_replication_slots"), [(expected,)], command)
+        self.assertEqual(outcome(cursor, "ALTER_REPLICATION_SLOT missing (FAILOVER)"), "42704")
+        self.assertEqual(outcome(cursor, "CREATE_REPLICATION_SLOT t TEMPORARY LOGICAL pgoutput (FAILOVER)"), "0A000")
 
     def test_a_silent_consumer_is_disconnected(self):
         self.streaming(self.phantom, options="-c wal_sender_timeout=200")

@@ -58,7 +58,7 @@ impl TxnDb {
     /// A timestamp above every one issued before, on any node.
     pub(crate) async fn issue_ts(&self) -> Result<Ts> {
         match self.peers.is_gateway() {
-            true => Box::pin(self.fetch_timestamp(&[], 0)).await,
+            true => Box::pin(self.fetch_timestamp(&[], None)).await.map(|stamp| stamp.ts),
             false => self.backend.next_ts(),
         }
     }

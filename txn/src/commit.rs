@@ -31,6 +31,7 @@ use txn_buffer::{Expect, Write};
 use txn_keys::cursor::Cursor;
 
 use crate::backend::{self, Backend, QUEUE_PAUSE, Rejected};
+use crate::change_log::{Lsn, Stamp};
 use crate::db::off_thread;
 use crate::detach::detach;
 use crate::distributed::Coordinator;
@@ -73,6 +74,8 @@ pub(crate) struct Work {
     pub(crate) isolation: Isolation,
     /// The transaction's pin, where ranges are placed. It ends with the validation, because the write may wait for an unavailable range.
     pub(crate) pin: Option<Arc<Pin>>,
+    /// That of the attempt's `Stamp`.
+    pub(crate) end_lsn: Option<Lsn>,
 }
 
 /// How `commit_locally` has ended, short of an error.
@@ -131,7 +134,7 @@ async fn commit_writes(txn: &mut Transaction, bytes: usize) -> Result<Commit> {
 }
 
 /// Commits on a node that runs all sessions, or into temporary tables alone.
-async fn commit_locally(db: &Arc<TxnDb>, work: Work, tag: TxnTag) -> Result<Attempt> {
+async fn commit_locally(db: &Arc<TxnDb>, mut work: Work, tag: TxnTag) -> Result<Attempt> {
     let injected = &db.participant.injected;
     let is_unlogged = work.keys.iter().all(|key| storage::key::is_unlogged(key));
     let generation = db.peers.generation();
@@ -167,13 +170,15 @@ async fn commit_locally(db: &Arc<TxnDb>, work: Work, tag: TxnTag) -> Result<Atte
     if let Some(done) = validate_writes(db, &work, tag).await? {
         return Ok(Attempt::Committed(done));
     }
-    let ts = match db.peers.is_gateway() {
+    let Stamp { ts, end_lsn } = match db.peers.is_gateway() {
         true => Box::pin(fetch_stamp(db, &slot, &work)).await?,
         false => db.reserved.admit(work.isolation, || work.spans_written(), || stamp(db, &slot, &work))?,
     };
+    db.await_lsn_limit(end_lsn).await?;
+    work.end_lsn = end_lsn;
     let is_own = |key: &Key| -> Result<bool> { Ok(work.keys.binary_search(key).is_ok()) };
     validate_reads(db, &slot, &work.required, &work.spans, ts, &is_own).await?;
-    let ts = if injected.has(Bug::TimestampMoves) { stamp(db, &slot, &work)? } else { ts };
+    let ts = if injected.has(Bug::TimestampMoves) { stamp(db, &slot, &work)?.ts } else { ts };
     if work.writes.iter().all(Write::is_nothing) {
         return Ok(Attempt::Committed(ts));
     }
@@ -202,6 +207,7 @@ impl Work {
             snapshot: keeps_snapshot.then(|| txn.statement_ts()),
             isolation: txn.options.isolation,
             pin: None,
+            end_lsn: None,
         };
         for (key, mut versions) in writes {
             work.keys.push(key);
@@ -331,23 +337,25 @@ fn holds(require: Require, newest: Ts, has_row: bool) -> bool {
 }
 
 /// Step 3.
-fn stamp(db: &TxnDb, slot: &CommitSlot, work: &Work) -> Result<Ts> {
-    let reserved = work.reserved_lsns()?;
+fn stamp(db: &TxnDb, slot: &CommitSlot, work: &Work) -> Result<Stamp> {
     let hashes: Vec<KeyHash> = work.keys.iter().map(|key| KeyHash::of(key)).collect();
     let (marks, injected) = (&db.participant.highwater, &db.participant.injected);
     let served = || match injected.has(Bug::HighWaterIgnored) {
         true => Ts::ZERO,
         false => hashes.iter().map(|hash| marks.of(hash.key, hash.index)).max().unwrap_or(Ts::ZERO),
     };
-    let ts = slot.stamp_above(served, || db.backend.next_ts_reserving(reserved))?;
-    debug_assert!(work.snapshot.is_none_or(|snapshot| snapshot < ts), "a commit lies above its snapshot");
-    Ok(ts)
+    let stamp = db.stamp_slot(slot, served, work.lsn_demand()?)?;
+    debug_assert!(
+        work.snapshot.is_none_or(|snapshot| snapshot < stamp.ts),
+        "a commit lies above its snapshot"
+    );
+    Ok(stamp)
 }
 
 /// Step 3 at a gateway.
-async fn fetch_stamp(db: &Arc<TxnDb>, slot: &CommitSlot, work: &Work) -> Result<Ts> {
+async fn fetch_stamp(db: &Arc<TxnDb>, slot: &CommitSlot, work: &Work) -> Result<Stamp> {
     slot.request_stamp(db.snapshot_ts());
-    db.commit_timestamp(work).await.inspect(|ts| slot.stamp_requested(*ts))
+    db.commit_timestamp(work).await.inspect(|stamp| slot.stamp_requested(stamp.ts))
 }
 
 /// Step 4.

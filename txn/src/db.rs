@@ -14,7 +14,7 @@ use txn_keys::Coverage;
 use txn_keys::cursor::Cursor;
 
 use crate::backend::Backend;
-use crate::change_log::{Registered, ShardRequests};
+use crate::change_log::{LsnCounter, Registered, ShardRequests};
 use crate::distributed::reads::Closing;
 use crate::distributed::{Peers, Role, RoutedBackend, get, resumption};
 use crate::gc::{BtreeGc, History, SpanPins};
@@ -68,6 +68,7 @@ pub struct TxnDb {
     pub(crate) placer: Placer,
     pub(crate) shard_requests: ShardRequests,
     pub(crate) registered_shards: Registered,
+    pub(crate) lsns: LsnCounter,
 }
 
 impl TxnDb {
@@ -91,6 +92,7 @@ impl TxnDb {
         // Every batch of the log is applied: files that none has named are nobody's.
         db.backend.engine().unstage(None)?;
         db.restore_safe_point()?;
+        db.load_lsn_limit()?;
         resumption::load(&db)?;
         // In this order: a commit that is rolled back leaves what was there before, also what a large one wrote.
         large::recover::recover(&db)?;
@@ -135,6 +137,7 @@ impl TxnDb {
             placer: Placer::default(),
             shard_requests: ShardRequests::default(),
             registered_shards: Registered::default(),
+            lsns: LsnCounter::default(),
         })
     }
 

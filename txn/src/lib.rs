@@ -74,7 +74,7 @@ mod unlogged;
 mod view;
 
 pub use bulk::Load;
-pub use change_log::{ChangeEvent, ChangeReader, LoggedCommit, Lsn};
+pub use change_log::{ChangeEvent, ChangeReader, LogPosition, LoggedCommit, Lsn};
 pub use cluster::keys::{ARCHIVE_SID, change_log as change_log_spans, data_outside_tables};
 pub use cluster::{Route, SpanSet, SplitAt, placement};
 pub use commit::Commit;

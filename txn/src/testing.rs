@@ -266,7 +266,9 @@ impl TestNode {
         let state = ApplyState { applied: self.applied.fetch_add(1, SeqCst) + 1, term: 1 };
         self.engine.apply(&[(range, batch, state)]).expect("memory does not fail");
         self.log.lock().iter_mut().for_each(|log| log.push((range, batch.clone(), state)));
-        self.participant.on_applied(batch);
+        if range != cluster::keys::META {
+            self.participant.on_applied(batch);
+        }
     }
 }
 
@@ -294,7 +296,9 @@ impl Backend for TestNode {
         if version.is_some() && version != current {
             return futures::future::ready(Err(Rejected::Moved)).boxed();
         }
-        assert_in_range(&self.ranges.get(range).expect("ranges stay"), &batch);
+        if range != cluster::keys::META {
+            assert_in_range(&self.ranges.get(range).expect("ranges stay"), &batch);
+        }
         let left = self.left.load(SeqCst);
         if left == 0 {
             return futures::future::pending().boxed();

@@ -17,6 +17,9 @@ use crate::keys::{self, META};
 use crate::members::{Member, MemberState};
 use crate::{Descriptor, Error, NodeId, Result};
 
+/// A recovery skips a terabyte of LSNs, because the other nodes may have issued more than this one knows.
+const LOST_LSNS: u64 = 1 << 40;
+
 /// What a recovery has to go by.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Recovery {
@@ -85,6 +88,7 @@ impl<W> Driver<W> {
         // A single range of data goes back to an earlier state of the cluster. Several may come to one that never existed.
         let may_tear = ranges.keys().any(|range| *range > keys::FIRST_DATA);
         let known_until = keys::get_u64(&self.engine.snapshot(), &keys::tso_limit())?.unwrap_or(0);
+        let lsn_limit = keys::stored_lsn_limit(&self.engine.snapshot())?;
         for (range, mut descriptor) in ranges {
             let own = descriptor.replicas.iter().find(|replica| replica.node == self.node);
             let what = "this node has been taken out of it".to_owned();
@@ -104,6 +108,9 @@ impl<W> Driver<W> {
             if range == META {
                 batch.delete_range(Space::Data, &keys::directory().lo, &keys::directory().hi);
                 keys::put(&mut batch, keys::recovered_alone(), &known_until.to_be_bytes());
+            }
+            if let Some(limit) = lsn_limit.filter(|_| range == META) {
+                keys::put(&mut batch, keys::lsn_limit(), &(limit + LOST_LSNS).to_be_bytes());
             }
             if range == META && may_tear {
                 keys::put(&mut batch, keys::data_loss(), &known_until.to_be_bytes());

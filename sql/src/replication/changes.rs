@@ -4,6 +4,7 @@ use super::functions::{has_enough, texts, wrong_arguments};
 use super::output::invalid;
 use super::slot::{AcquiredSlot, current_lsn};
 use super::stream::{ChangeStream, Event, EventKind};
+use sql_catalog::catalog::Capture;
 use sql_plan::expr::CallContext;
 use sql_plan::expr::routine::shape_of;
 use sql_runtime::access::ExecContext;
@@ -14,12 +15,15 @@ use sql_state::shared::backup_values::{duration_of, time_of};
 use sql_types::types::money::lsn;
 use sql_types::types::{Datum, TypeRef};
 use sql_types::{Oid, Result, SqlError, SqlState};
+use std::time::Duration;
 use tokio::time::{Instant, timeout};
 use txn::Lsn;
 
 const TO_JSONB: Oid = Oid(3787);
-/// An empty result advances a slot that is this many milliseconds behind, so that frequent calls need no commit each.
-const IDLE_ADVANCE_MILLIS: u64 = 1000;
+/// An empty result advances a slot that has passed a transaction or is this many bytes behind, so that idle calls need no commit each.
+const IDLE_ADVANCE_BYTES: u64 = 4096;
+/// A call that waits advances its slot at most this often.
+const IDLE_ADVANCE_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) async fn read(name: &str, args: &[Datum], cx: &mut ExecContext<'_>) -> Result<RowStore> {
     let [max_changes, wait, publications] = args else { return Err(wrong_arguments()) };
@@ -27,14 +31,17 @@ pub(super) async fn read(name: &str, args: &[Datum], cx: &mut ExecContext<'_>) -
     let selection = selection(slot.row.plugin, texts(publications)?, cx)?;
     let mut stream = ChangeStream::new(slot, Lsn(0), selection);
     let (mut confirmed, began) = (stream.position(), Instant::now());
+    let mut next_advance = began;
     loop {
         let rows = available(&mut stream, max_changes, cx).await?;
         if rows.rows() > 0 {
             return Ok(rows);
         }
         // The caller gets nothing to acknowledge, but the slot must not retain the changes of other tables.
-        if stream.position().ts().millis() >= confirmed.ts().millis() + IDLE_ADVANCE_MILLIS {
-            confirmed = stream.position();
+        let is_behind =
+            stream.has_read_since_confirmation() || stream.position().0 >= confirmed.0 + IDLE_ADVANCE_BYTES;
+        if is_behind && Instant::now() >= next_advance {
+            (confirmed, next_advance) = (stream.position(), Instant::now() + IDLE_ADVANCE_INTERVAL);
             stream.confirm(confirmed, None).await?;
         }
         let Some(left) = duration_of(wait).checked_sub(began.elapsed()) else { return Ok(rows) };
@@ -46,7 +53,7 @@ pub(super) async fn read(name: &str, args: &[Datum], cx: &mut ExecContext<'_>) -
 
 fn selection(plugin: Plugin, publications: Option<Vec<String>>, cx: &ExecContext<'_>) -> Result<Selection> {
     let names = match publications {
-        None if plugin == Plugin::Wal2json => return Ok(Selection::AllTables),
+        None if plugin.capture() == Capture::All => return Ok(Selection::AllTables),
         None => return Ok(Selection::AllPublications),
         Some(names) if names.is_empty() => return Err(invalid("publications must name a publication")),
         Some(names) => names,

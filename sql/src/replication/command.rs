@@ -6,12 +6,13 @@ use sql_runtime::node::slots::{Persistence, Plugin};
 use sql_types::{Result, SqlError, SqlState};
 use txn::Lsn;
 
-const UNSUPPORTED: [&str; 5] =
-    ["alter_replication_slot", "base_backup", "read_replication_slot", "timeline_history", "upload_manifest"];
+const UNSUPPORTED: [&str; 4] =
+    ["base_backup", "read_replication_slot", "timeline_history", "upload_manifest"];
 
 pub(crate) enum Command {
     IdentifySystem,
     CreateSlot(NewSlot, SnapshotAction),
+    AlterSlot { name: String, failover: Option<bool> },
     DropSlot { name: String, waits: bool },
     Start(StartReplication),
 }
@@ -36,6 +37,7 @@ pub(crate) fn parse(text: &str) -> Result<Option<Command>> {
     let command = match parser.word().as_str() {
         "identify_system" => Command::IdentifySystem,
         "create_replication_slot" => parser.create_slot()?,
+        "alter_replication_slot" => parser.alter_slot()?,
         "drop_replication_slot" => Command::DropSlot { name: parser.name()?, waits: parser.keyword("wait") },
         "start_replication" => Command::Start(parser.start()?),
         word if UNSUPPORTED.contains(&word) => return Err(SqlError::not_built(word.to_uppercase())),
@@ -61,7 +63,7 @@ impl Parser<'_> {
         let plugin = Plugin::named(&self.name()?)?;
         let options = if self.symbol('(') { self.options()? } else { self.legacy_options()? };
         reject_repeated(&options)?;
-        let mut action = SnapshotAction::Export;
+        let (mut action, mut failover) = (SnapshotAction::Export, None);
         for option in &options {
             match (option.0.as_str(), option.1.as_deref().unwrap_or_default()) {
                 ("snapshot", "export") => {}
@@ -71,13 +73,21 @@ impl Parser<'_> {
                     let option = "CREATE_REPLICATION_SLOT option \"snapshot\"";
                     return Err(invalid(format!("unrecognized value for {option}: \"{other}\"")));
                 }
-                ("two_phase", _) if boolean(option)? => return Err(no_two_phase()),
-                // Every slot survives a failover.
-                ("two_phase" | "failover", _) => boolean(option).map(drop)?,
-                (other, _) => return Err(invalid(format!("unrecognized option: {other}"))),
+                _ => failover = slot_property(option)?.or(failover),
             }
         }
-        Ok(Command::CreateSlot(NewSlot { name, plugin, persistence }, action))
+        Ok(Command::CreateSlot(NewSlot { name, plugin, persistence, failover }, action))
+    }
+
+    fn alter_slot(&mut self) -> Result<Command> {
+        let name = self.name()?;
+        let options = if self.symbol('(') { self.options()? } else { return Err(syntax_error()) };
+        reject_repeated(&options)?;
+        let mut failover = None;
+        for option in &options {
+            failover = slot_property(option)?.or(failover);
+        }
+        Ok(Command::AlterSlot { name, failover })
     }
 
     /// Reads the keywords that clients before PostgreSQL 15 send in place of options.
@@ -163,6 +173,16 @@ impl Parser<'_> {
         let Some(rest) = self.0.strip_prefix(symbol) else { return false };
         self.0 = rest.trim_start();
         true
+    }
+}
+
+/// Checks an option that a slot keeps. Returns its value if it is `failover`.
+fn slot_property(option: &PluginOption) -> Result<Option<bool>> {
+    match option.0.as_str() {
+        "two_phase" if boolean(option)? => Err(no_two_phase()),
+        "two_phase" => Ok(None),
+        "failover" => boolean(option).map(Some),
+        other => Err(invalid(format!("unrecognized option: {other}"))),
     }
 }
 

@@ -6,7 +6,7 @@ use super::slot::{self, AcquiredSlot, BRIEFLY, NewSlot, current_lsn};
 use super::stream::{ChangeStream, EventKind};
 use futures::future::BoxFuture;
 use sql_runtime::access::ExecContext;
-use sql_runtime::node::slots::{Persistence, Plugin};
+use sql_runtime::node::slots::{Persistence, Plugin, Slot};
 use sql_runtime::resources::RowStore;
 use sql_types::registry::Registry;
 use sql_types::types::Datum;
@@ -25,6 +25,10 @@ pub(crate) fn call<'c>(
         let row = Registry::get().proc(function).ok_or_else(wrong_arguments)?;
         if row.strict && args.iter().any(Datum::is_null) {
             return single(Datum::Null, cx);
+        }
+        if row.name == "pg_stat_reset_replication_slot" {
+            reset_counters(args, cx).await?;
+            return single(Datum::text(""), cx);
         }
         slot::require_replication(cx.txn.catalog().snapshot(), cx.info.role, "use replication slots")?;
         let [Datum::Text(name), args @ ..] = args else { return Err(null("slot name")) };
@@ -45,7 +49,7 @@ pub(crate) fn call<'c>(
 }
 
 async fn create(name: &str, args: &[Datum], cx: &mut ExecContext<'_>) -> Result<Datum> {
-    let [Datum::Text(plugin), temporary, Datum::Bool(is_two_phase)] = args else {
+    let [Datum::Text(plugin), temporary, Datum::Bool(is_two_phase), failover @ ..] = args else {
         return Err(wrong_arguments());
     };
     if *is_two_phase {
@@ -55,8 +59,9 @@ async fn create(name: &str, args: &[Datum], cx: &mut ExecContext<'_>) -> Result<
         name: name.to_owned(),
         plugin: Plugin::named(plugin)?,
         persistence: persistence(temporary),
+        failover: failover.first().map(|it| matches!(it, Datum::Bool(true))),
     };
-    Ok(name_and_lsn(name, new.create(cx.node, cx.info).await?))
+    Ok(name_and_lsn(name, new.create(cx.node, cx.info).await?.lsn))
 }
 
 async fn copy(source: &str, args: &[Datum], cx: &mut ExecContext<'_>) -> Result<Datum> {
@@ -67,7 +72,7 @@ async fn copy(source: &str, args: &[Datum], cx: &mut ExecContext<'_>) -> Result<
     let plugin =
         if let Some(Datum::Text(plugin)) = args.get(2) { Plugin::named(plugin)? } else { source.plugin };
     let persistence = args.get(1).map_or(source.persistence, persistence);
-    let new = NewSlot { name: name.to_string(), plugin, persistence };
+    let new = NewSlot { name: name.to_string(), plugin, persistence, failover: None };
     Ok(name_and_lsn(name, new.copy(cx.node, cx.info, &source).await?))
 }
 
@@ -86,16 +91,36 @@ async fn advance(name: &str, args: &[Datum], cx: &mut ExecContext<'_>) -> Result
     Ok(name_and_lsn(name, slot.row.restart_lsn()))
 }
 
+/// NULL stands for all slots. They may be active.
+async fn reset_counters(args: &[Datum], cx: &mut ExecContext<'_>) -> Result<()> {
+    let mut slots = cx.node.slots().await?;
+    if let [Datum::Text(name)] = args {
+        slots.retain(|slot| slot.name == **name);
+        if slots.is_empty() {
+            return Err(invalid(format!("replication slot \"{name}\" does not exist")));
+        }
+    }
+    for slot in slots {
+        let reset = |stored: &mut Option<Slot>| {
+            stored.iter_mut().for_each(|row| (row.decoded_transactions, row.decoded_bytes) = (0, 0));
+            Ok(())
+        };
+        cx.node.change_slot(&slot.name, reset).await?;
+    }
+    Ok(())
+}
+
 /// Runs `pg_logical_slot_get_changes`, or its variant that peeks or returns `bytea`.
 async fn messages(function: &str, name: &str, args: &[Datum], cx: &mut ExecContext<'_>) -> Result<RowStore> {
     let [upto_lsn, upto_rows, options] = args else { return Err(wrong_arguments()) };
     let (is_binary, options) = (function.contains("_binary_"), plugin_options(options)?);
     let slot = AcquiredSlot::for_reading(cx.node, cx.info, name).await?;
     let mut plugin = output::start(slot.row.plugin, &options)?;
-    if slot.row.plugin == Plugin::Pgoutput && !is_binary {
+    if plugin.is_binary() && !is_binary {
         let message = format!(
-            "logical decoding output plugin \"pgoutput\" produces binary output, but function \
-             \"{function}(name,pg_lsn,integer,text[])\" expects textual data"
+            "logical decoding output plugin \"{}\" produces binary output, but function \
+             \"{function}(name,pg_lsn,integer,text[])\" expects textual data",
+            slot.row.plugin.name()
         );
         return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
     }

@@ -2,6 +2,7 @@
 
 use super::pgoutput::Pgoutput;
 use super::stream::Event;
+use super::test_decoding::TestDecoding;
 use super::wal2json::Wal2json;
 use sql_bind::bind::Names;
 use sql_runtime::capture::Selection;
@@ -23,6 +24,11 @@ pub(super) struct Message {
 pub(super) trait OutputPlugin: Send + Sync {
     fn selection(&self) -> Selection;
 
+    /// Whether its messages are no text.
+    fn is_binary(&self) -> bool {
+        false
+    }
+
     /// Appends the messages of an event. A transaction without selected changes gives none.
     fn write(&mut self, event: &Event<'_>, info: &SessionInfo, out: &mut Vec<Message>) -> Result<()>;
 }
@@ -31,6 +37,7 @@ pub(super) fn start(plugin: Plugin, options: &[PluginOption]) -> Result<Box<dyn 
     Ok(match plugin {
         Plugin::Pgoutput => Box::new(Pgoutput::new(options)?),
         Plugin::Wal2json => Box::new(Wal2json::new(options)?),
+        Plugin::TestDecoding => Box::new(TestDecoding::new(options)?),
     })
 }
 

@@ -119,6 +119,10 @@ impl OutputPlugin for Pgoutput {
         Selection::Publications(self.publications.clone())
     }
 
+    fn is_binary(&self) -> bool {
+        true
+    }
+
     fn write(&mut self, event: &Event<'_>, info: &SessionInfo, out: &mut Vec<Message>) -> Result<()> {
         let mut writer = Writer { event, info, is_binary: self.is_binary, data: vec![], out };
         match &event.kind {

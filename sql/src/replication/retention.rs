@@ -1,7 +1,7 @@
 //! The meta leader's upkeep of slots: it removes those that have ended, invalidates those that cannot go on, trims the log, and
-//! stops the capture that no slot needs.
+//! stops the capture that no slot needs. It also renews the limit of LSNs.
 
-use super::slot::{adjust_capture, current_lsn, has_ended, needed_capture};
+use super::slot::{adjust_capture, has_ended, log_end, needed_capture};
 use sql_catalog::catalog::Capture;
 use sql_catalog::txn_error;
 use sql_runtime::capture;
@@ -11,7 +11,7 @@ use sql_types::Result;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
-use txn::{LockSession, Lsn};
+use txn::{LockSession, LogPosition, Lsn};
 
 const INTERVAL: Duration = Duration::from_secs(2);
 /// Trimming starts a compaction, so it is rare unless a slot has gone.
@@ -21,6 +21,7 @@ const IDLE_INTERVAL: Duration = Duration::from_secs(600);
 
 /// Returns when no session can read a slot from before a data loss.
 pub(crate) async fn start(node: &Arc<SqlNode>) -> Result<()> {
+    renew_lsn_limit(node).await;
     let mut slots = node.slots().await?;
     for slot in &mut slots {
         check_data_loss(node, slot).await?;
@@ -38,10 +39,11 @@ pub(crate) async fn start(node: &Arc<SqlNode>) -> Result<()> {
 }
 
 async fn run(node: Weak<SqlNode>, mut has_work: bool) {
-    let mut trimmer = Trimmer { last_trim: Instant::now(), slots: 0 };
+    let mut trimmer = Trimmer { last_trim: Instant::now(), slots: 0, awaited: LogPosition::default() };
     loop {
         sleep(INTERVAL).await;
         let Some(node) = node.upgrade() else { return };
+        renew_lsn_limit(&node).await;
         let captures = node.catalog.all().iter().any(|catalog| catalog.capture() != Capture::Off);
         if has_work || captures || trimmer.last_trim.elapsed() >= IDLE_INTERVAL {
             match round(&node, &mut trimmer).await {
@@ -52,11 +54,18 @@ async fn run(node: Weak<SqlNode>, mut has_work: bool) {
     }
 }
 
+/// After a failure, `pg_current_wal_lsn()` may stand still until the next call.
+async fn renew_lsn_limit(node: &SqlNode) {
+    if let Err(error) = node.db.renew_lsn_limit().await {
+        tracing::debug!(%error, "the limit of LSNs was not renewed");
+    }
+}
+
 async fn round(node: &SqlNode, trimmer: &mut Trimmer) -> Result<()> {
     // A slot from before an upgrade has not started it.
     node.db.track_log_shards().await.map_err(txn_error)?;
     // In this order: a slot that the list lacks will start after `end`.
-    let end = current_lsn(node).await?;
+    let end = log_end(node).await?;
     let mut slots = remaining(node).await?;
     let mut usage = vec![];
     for slot in &mut slots {
@@ -80,18 +89,24 @@ struct Trimmer {
     last_trim: Instant,
     /// The highest number of valid slots since then.
     slots: usize,
+    /// An earlier end of the log. When all slots have passed it, so has the DDL between the last logged commit and it.
+    awaited: LogPosition,
 }
 
 impl Trimmer {
-    async fn trim_if_due(&mut self, node: &SqlNode, slots: &[Slot], end: Lsn) -> Result<()> {
+    async fn trim_if_due(&mut self, node: &SqlNode, slots: &[Slot], end: LogPosition) -> Result<()> {
         self.slots = self.slots.max(slots.len());
         if self.slots == slots.len() && self.last_trim.elapsed() < TRIM_INTERVAL {
             return Ok(());
         }
-        let oldest = slots.iter().map(Slot::restart_lsn).fold(end, Lsn::min);
-        node.db.trim_changes(oldest).await.map_err(txn_error)?;
-        capture::trim_definitions(node, oldest.ts()).await?;
-        *self = Trimmer { last_trim: Instant::now(), slots: slots.len() };
+        let lsn = slots.iter().map(Slot::restart_lsn).fold(end.lsn, Lsn::min);
+        let last_logged = node.db.log_position(lsn).await.map_err(txn_error)?.ts;
+        let passed = [self.awaited, end].into_iter().filter(|known| known.lsn <= lsn);
+        let ts = passed.map(|known| known.ts).fold(last_logged, Ord::max);
+        node.db.trim_changes(LogPosition { ts, lsn }).await.map_err(txn_error)?;
+        capture::trim_definitions(node, ts).await?;
+        let awaited = if self.awaited.lsn <= lsn { end } else { self.awaited };
+        *self = Trimmer { last_trim: Instant::now(), slots: slots.len(), awaited };
         Ok(())
     }
 }
@@ -116,7 +131,7 @@ async fn remaining(node: &SqlNode) -> Result<Vec<Slot>> {
 
 async fn check_data_loss(node: &SqlNode, slot: &mut Slot) -> Result<()> {
     let data_loss = node.db.last_recovery().map_err(txn_error)?;
-    if slot.invalidation.is_none() && data_loss.is_some_and(|ts| Lsn(slot.created) < Lsn::from(ts)) {
+    if slot.invalidation.is_none() && data_loss.is_some_and(|ts| slot.created < ts.0) {
         invalidate(node, slot, Invalidation::DataLoss).await?;
     }
     Ok(())

@@ -25,6 +25,8 @@ const KEEPALIVE_INTERVAL: Duration = Duration::from_millis(100);
 /// A batch ends at this size or this number of log entries, so that feedback is read in between.
 const BATCH_BYTES: usize = 64 << 10;
 const BATCH_ENTRIES: usize = 4096;
+/// A consumer that has added a message's length to its LSN may ask to start so far beyond the end of the log.
+const MAX_OVERSHOOT_BYTES: u64 = 1 << 20;
 /// A standby status update has three LSNs, a time and a flag after its type.
 const STATUS_UPDATE_BYTES: usize = 33;
 
@@ -62,7 +64,7 @@ impl Sender {
         let slot = AcquiredSlot::for_reading(node, &info, &command.slot).await?;
         let plugin = output::start(slot.row.plugin, &command.options)?;
         let end = current_lsn(node).await?;
-        if command.lsn > end {
+        if command.lsn.0 > end.0 + MAX_OVERSHOOT_BYTES {
             // The position comes from another cluster. Confirming it would discard all changes unsent.
             let message =
                 format!("requested starting point {} is ahead of the end of the log, {end}", command.lsn);
@@ -70,7 +72,7 @@ impl Sender {
         }
         let millis = info.settings.integer("wal_sender_timeout").filter(|millis| *millis > 0);
         Ok(Sender {
-            stream: ChangeStream::new(slot, command.lsn, plugin.selection()),
+            stream: ChangeStream::new(slot, command.lsn.min(end), plugin.selection()),
             plugin,
             status: SenderStatus { pid: info.pid, ..SenderStatus::default() },
             info,

@@ -3,13 +3,13 @@
 use sql_catalog::catalog::{Capture, CatalogSnapshot};
 use sql_catalog::txn_error;
 use sql_runtime::capture;
-use sql_runtime::node::SqlNode;
 use sql_runtime::node::slots::{Persistence, Plugin, Slot};
+use sql_runtime::node::{SqlNode, require_format};
 use sql_state::info::SessionInfo;
 use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 use std::time::Duration;
-use txn::{LockScope, LockSession, LockedThing, Lsn, TableMode, WaitPolicy};
+use txn::{LockScope, LockSession, LockedThing, LogPosition, Lsn, TableMode, WaitPolicy};
 
 const MAX_NAME_BYTES: usize = 63;
 /// A session waits this long for an active slot, since the release by its last user may still be on its way.
@@ -27,6 +27,8 @@ pub(crate) struct NewSlot {
     pub(crate) name: String,
     pub(crate) plugin: Plugin,
     pub(crate) persistence: Persistence,
+    /// `None`: the client has not said.
+    pub(crate) failover: Option<bool>,
 }
 
 /// Fails with 42501 unless the role has REPLICATION, which is not inherited.
@@ -88,6 +90,12 @@ impl AcquiredSlot {
         self.update(advanced).await
     }
 
+    /// ALTER_REPLICATION_SLOT.
+    pub(crate) async fn set_failover(&mut self, failover: bool) -> Result<()> {
+        check_failover(self.row.persistence, failover)?;
+        self.update(|row| row.declines_failover = !failover).await
+    }
+
     pub(crate) async fn remove(self, info: &SessionInfo) -> Result<()> {
         self.node.change_slot(&self.row.name, |stored| Ok(stored.take())).await?;
         info.locks.temporary_slots.lock().remove(&self.row.name);
@@ -97,7 +105,7 @@ impl AcquiredSlot {
 
 impl NewSlot {
     /// Returns the consistent point: its snapshot sees exactly the transactions that the slot does not send.
-    pub(crate) async fn create(&self, node: &Arc<SqlNode>, info: &SessionInfo) -> Result<Lsn> {
+    pub(crate) async fn create(&self, node: &Arc<SqlNode>, info: &SessionInfo) -> Result<LogPosition> {
         if info.locks.identity.assigned_xid().is_some() {
             let message = "cannot create logical replication slot in transaction that has performed writes";
             return Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, message));
@@ -105,7 +113,8 @@ impl NewSlot {
         let slot = self.reserve(node, info, None).await?;
         adjust_capture(node, info.database).await?;
         capture::await_writers(node, info.database, info.locks.table()?).await?;
-        self.complete(slot, info, current_lsn(node).await?).await
+        let end = log_end(node).await?;
+        self.complete(slot, info, end.lsn).await.map(|()| end)
     }
 
     /// Creates the slot at the position of `source`, which may be active.
@@ -116,13 +125,16 @@ impl NewSlot {
             return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
         }
         if self.plugin.capture() > source.plugin.capture() {
-            return Err(SqlError::not_built("copying a pgoutput slot to a wal2json slot")
-                .with_detail("Only the changes of published tables were logged."));
+            return Err(SqlError::not_built(format!(
+                "copying a pgoutput slot to a {} slot",
+                self.plugin.name()
+            ))
+            .with_detail("Only the changes of published tables were logged."));
         }
         let slot = self.reserve(node, info, source.confirmed).await?;
         // Before the reservation, the source may have advanced and the log may have been trimmed.
         let position = same_valid(&mut node.slot(&source.name).await?, source)?.restart_lsn();
-        self.complete(slot, info, position).await
+        self.complete(slot, info, position).await.map(|()| position)
     }
 
     /// Stores the slot as a temporary one, which retains the log and vanishes if the creation fails.
@@ -134,6 +146,10 @@ impl NewSlot {
     ) -> Result<AcquiredSlot> {
         let name = &self.name;
         check_name(name)?;
+        check_failover(self.persistence, self.failover == Some(true))?;
+        if self.plugin == Plugin::TestDecoding {
+            require_format(&node.db, "the plugin test_decoding")?;
+        }
         let duplicate = || {
             SqlError::new(SqlState::DUPLICATE_OBJECT, format!("replication slot \"{name}\" already exists"))
         };
@@ -147,12 +163,15 @@ impl NewSlot {
         }
         check_count(node, &lock, &slots)?;
         node.db.track_log_shards().await.map_err(txn_error)?;
+        let end = log_end(node).await?;
         let row = Slot {
             name: name.clone(),
             plugin: self.plugin,
             database: info.database,
             persistence: Persistence::Temporary,
-            created: current_lsn(node).await?.0,
+            created: end.ts.0,
+            created_lsn: Some(end.lsn.0),
+            declines_failover: !self.failover.unwrap_or(!info.behavior().has_failover_slots),
             restore_id: node.restore_id,
             confirmed,
             invalidation: None,
@@ -164,17 +183,21 @@ impl NewSlot {
         Ok(AcquiredSlot { node: node.clone(), row, lock })
     }
 
-    async fn complete(&self, mut slot: AcquiredSlot, info: &SessionInfo, position: Lsn) -> Result<Lsn> {
+    async fn complete(&self, mut slot: AcquiredSlot, info: &SessionInfo, position: Lsn) -> Result<()> {
         slot.update(|row| (row.confirmed, row.persistence) = (Some(position.0), self.persistence)).await?;
         if self.persistence == Persistence::Temporary {
             info.locks.temporary_slots.lock().insert(self.name.clone(), slot.lock);
         }
-        Ok(position)
+        Ok(())
     }
 }
 
 pub(crate) async fn current_lsn(node: &SqlNode) -> Result<Lsn> {
     node.db.current_lsn().await.map_err(txn_error)
+}
+
+pub(super) async fn log_end(node: &SqlNode) -> Result<LogPosition> {
+    node.db.log_end().await.map_err(txn_error)
 }
 
 /// Returns the tables of a database whose changes these slots need.
@@ -249,6 +272,14 @@ fn check_count(node: &SqlNode, observer: &LockSession, slots: &[Slot]) -> Result
     }
     Err(SqlError::new(SqlState::CONFIGURATION_LIMIT_EXCEEDED, "all replication slots are in use")
         .with_hint("Free one or increase max_replication_slots."))
+}
+
+fn check_failover(persistence: Persistence, failover: bool) -> Result<()> {
+    if failover && persistence == Persistence::Temporary {
+        let message = "cannot enable failover for a temporary replication slot";
+        return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+    }
+    Ok(())
 }
 
 fn check_name(name: &str) -> Result<()> {

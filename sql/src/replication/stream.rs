@@ -79,6 +79,10 @@ impl ChangeStream {
         self.position
     }
 
+    pub(super) fn has_read_since_confirmation(&self) -> bool {
+        self.unsaved_transactions > 0
+    }
+
     pub(super) fn is_between_pages(&self) -> bool {
         self.page.is_empty()
     }
@@ -87,7 +91,7 @@ impl ChangeStream {
         self.slot.check().await
     }
 
-    /// Returns `None` at the end of the log, and before a transaction that ends after `limit`.
+    /// Returns `None` at the end of the log, and before a transaction whose commit lies at or after `limit`.
     pub(super) async fn next(&mut self, limit: Lsn) -> Result<Option<Event<'_>>> {
         tokio::task::coop::consume_budget().await;
         if self.page.is_empty() {
@@ -97,7 +101,7 @@ impl ChangeStream {
             self.page = page.map_err(txn_error)?.into();
         }
         let is_within =
-            |event: &mut ChangeEvent| !matches!(event, ChangeEvent::Begin(it) if it.end_lsn() > limit);
+            |event: &mut ChangeEvent| !matches!(event, ChangeEvent::Begin(it) if it.commit_lsn() >= limit);
         let Some(event) = self.page.pop_front_if(is_within) else {
             self.position = self.position.max(self.reader.frontier().min(limit));
             return Ok(None);

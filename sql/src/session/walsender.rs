@@ -11,7 +11,8 @@ use sql_state::shared::{ExportedSnapshot, Exports};
 use sql_syntax::Isolation;
 use sql_types::types::{Datum, TypeRef};
 use sql_types::{Oid, Result, SqlError, SqlState};
-use txn::Lsn;
+use storage::Ts;
+use txn::LogPosition;
 
 /// A failover continues the same history, so there is one timeline.
 const TIMELINE: i32 = 1;
@@ -68,6 +69,13 @@ impl Session {
                 Ok(row("IDENTIFY_SYSTEM", fields))
             }
             Command::CreateSlot(slot, action) => self.create_slot(&slot, action).await,
+            Command::AlterSlot { name, failover } => {
+                let mut slot = AcquiredSlot::acquire(&self.node, &info, &name, BRIEFLY).await?;
+                if let Some(failover) = failover {
+                    slot.set_failover(failover).await?;
+                }
+                Ok(Reply::Done { tag: "ALTER_REPLICATION_SLOT" })
+            }
             Command::DropSlot { name, waits } => {
                 let timeout = if waits { None } else { BRIEFLY };
                 AcquiredSlot::acquire(&self.node, &info, &name, timeout).await?.remove(&info).await?;
@@ -86,12 +94,12 @@ impl Session {
     async fn create_slot(&mut self, slot: &NewSlot, action: SnapshotAction) -> Result<Reply> {
         self.check_snapshot_action(action)?;
         let info = self.info()?;
-        let lsn = slot.create(&self.node, &info).await?;
-        self.node.catalog.await_published(lsn.ts()).await;
+        let LogPosition { ts, lsn } = slot.create(&self.node, &info).await?;
+        self.node.catalog.await_published(ts).await;
         let mut snapshot_name = Datum::Null;
         match action {
-            SnapshotAction::Export => snapshot_name = Datum::text(self.export_slot_snapshot(lsn)?),
-            SnapshotAction::Use => self.read_at(lsn.ts(), self.catalog_at(lsn.ts())?, self.txn.modes)?,
+            SnapshotAction::Export => snapshot_name = Datum::text(self.export_slot_snapshot(ts)?),
+            SnapshotAction::Use => self.read_at(ts, self.catalog_at(ts)?, self.txn.modes)?,
             SnapshotAction::Nothing => {}
         }
         let fields = [
@@ -121,16 +129,16 @@ impl Session {
         Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, format!("CREATE_REPLICATION_SLOT ... {rule}")))
     }
 
-    fn export_slot_snapshot(&mut self, lsn: Lsn) -> Result<String> {
+    fn export_slot_snapshot(&mut self, ts: Ts) -> Result<String> {
         let snapshot = ExportedSnapshot {
-            view: self.node.db.view(lsn.ts()).pinned(),
-            catalog: self.catalog_at(lsn.ts())?,
+            view: self.node.db.view(ts).pinned(),
+            catalog: self.catalog_at(ts)?,
             database: self.info.database,
             isolation: Isolation::RepeatableRead,
             read_only: true,
         };
         let mut exports = Exports::new(self.node.exported.clone());
-        let name = exports.add(self.info.pid, u64::from(lsn.0 as u32), snapshot)?;
+        let name = exports.add(self.info.pid, u64::from(ts.0 as u32), snapshot)?;
         self.walsender = Some(Box::new(Walsender { exported: Some(exports) }));
         Ok(name)
     }

@@ -48,6 +48,8 @@ impl Oid {
     /// The call that XMLTABLE is bound to.
     pub const XML_TABLE: Oid = Oid(15_069);
 
+    pub const PG_SHOW_REPLICATION_ORIGIN_STATUS: Oid = Oid(6014);
+
     pub const TABLE_TO_XML: Oid = Oid(2923);
     pub const QUERY_TO_XML: Oid = Oid(2924);
     /// `ts_rewrite(tsquery, text)`.
@@ -60,7 +62,7 @@ impl Oid {
 
     /// Whether a function of that OID is `pg_logical_emit_message`.
     pub fn emits_message(self) -> bool {
-        matches!(self.0, 3577 | 3578)
+        matches!(self.0, 3577 | 3578 | 9003 | 9004)
     }
 
     /// Whether a function of that OID works on large objects.
@@ -74,9 +76,14 @@ impl Oid {
         matches!(self.0, 3782..=3785 | 15_116)
     }
 
-    /// Whether the function with this OID reads, drops, creates, advances or copies a replication slot.
+    /// Whether the function with this OID reads, drops, creates, advances or copies a replication slot, or resets its counters.
     pub fn uses_slots(self) -> bool {
-        self.reads_slot() || matches!(self.0, 3780 | 3786 | 3878 | 4222..=4224)
+        self.reads_slot() || matches!(self.0, 3780 | 3786 | 3878 | 4222..=4224 | 6170 | 9005)
+    }
+
+    /// Whether the function with this OID works on replication origins, or resets the counters of subscriptions.
+    pub fn uses_origins(self) -> bool {
+        matches!(self.0, 6003..=6014 | 6232)
     }
 
     /// Whether a function of that OID runs statements, and is no expression.
@@ -93,6 +100,7 @@ impl Oid {
             || self.controls_jobs()
             || self.administers_cluster()
             || self.uses_slots()
+            || self.uses_origins()
             || self.considers_indexes()
             || self.splits_range()
             || self.restores_statistics()

@@ -5,17 +5,18 @@ use storage::engine::RangeId;
 use storage::engine::batch::put_varint;
 use storage::key::split_table_prefix;
 
-use super::format::{Head, Shard};
+use super::format::{CHUNK_BYTES, Head, Shard};
+use super::position::{STEP, change_width};
 use crate::{Result, Transaction};
 
-/// The size of a chunk. A larger change takes several.
-const CHUNK_BYTES: usize = 64 << 10;
 /// The changes of a small transaction fit into this capacity.
 const FIRST_TAIL_BYTES: usize = 512;
 
 #[derive(Default)]
 pub(crate) struct ChangeList {
     head: Head,
+    /// The LSNs that its changes take.
+    width: u64,
     tail: Vec<u8>,
     pinned_to: Option<Pinning>,
     /// The ranges that did not hold their shards when changes were pinned to them.
@@ -32,6 +33,7 @@ struct Pinning {
 /// The end of a list at a savepoint.
 pub(crate) struct ListSavepoint {
     changes: u64,
+    width: u64,
     chunks: u64,
     tail_bytes: usize,
     pinned_to: Option<Pinning>,
@@ -45,6 +47,7 @@ impl ChangeList {
     pub(crate) fn savepoint(&self) -> Box<ListSavepoint> {
         Box::new(ListSavepoint {
             changes: self.head.changes,
+            width: self.width,
             chunks: self.head.chunks,
             tail_bytes: self.tail.len(),
             pinned_to: self.pinned_to,
@@ -60,7 +63,7 @@ impl ChangeList {
         }
         self.tail.truncate(savepoint.tail_bytes);
         (self.head.changes, self.head.chunks) = (savepoint.changes, savepoint.chunks);
-        self.pinned_to = savepoint.pinned_to;
+        (self.width, self.pinned_to) = (savepoint.width, savepoint.pinned_to);
         self.head.shards.truncate(savepoint.shards);
         self.awaited.truncate(savepoint.awaited);
     }
@@ -84,6 +87,7 @@ impl Transaction {
             self.pin_changes(&mut list, key);
         }
         list.head.changes += 1;
+        list.width += change_width(change.len());
         put_varint(&mut list.tail, change.len() as u64);
         for piece in change.chunks(CHUNK_BYTES) {
             if list.tail.len() + piece.len() > CHUNK_BYTES {
@@ -136,7 +140,8 @@ impl Transaction {
         self.await_pinned_shards().await?;
         if let Some(mut list) = self.changes.take() {
             list.head.tag = self.tag().0;
-            let key = self.shard_for(list.pinned_to.map(|it| it.range)).pending(list.head.list);
+            let shard = self.shard_for(list.pinned_to.map(|it| it.range));
+            let key = shard.pending(list.head.list, list.width + 2 * STEP);
             self.put_own(key, list.head.encode(&list.tail));
         }
         self.register_shard().await

@@ -9,12 +9,11 @@ use std::time::Duration;
 use bytes::{Buf, Bytes, BytesMut};
 use futures::future::select;
 use futures::{StreamExt, TryStreamExt, stream};
-use storage::Ts;
 use storage::engine::batch::get_varint;
 use storage::engine::{Direction, Span};
 use tokio::sync::watch;
 
-use super::format::{Head, last_number, malformed};
+use super::format::{Head, last_number, malformed, read_head};
 use super::shards::{self, CONCURRENT_SCANS};
 use super::{LoggedCommit, Lsn, registry};
 use crate::injected::Bug;
@@ -41,8 +40,8 @@ pub struct ChangeReader {
     db: Arc<TxnDb>,
     database: u32,
     frontier: Lsn,
-    /// The transactions between the frontier and this timestamp are in the queue.
-    scanned: Ts,
+    /// The transactions between the frontier and this LSN are in the queue.
+    scanned: Lsn,
     queue: VecDeque<Queued>,
     /// The last scan has found heads, and reached the end of the log.
     is_keeping_up: bool,
@@ -53,16 +52,17 @@ pub struct ChangeReader {
 
 /// A transaction that has not been returned whole.
 struct Queued {
-    ts: Ts,
+    commit: LoggedCommit,
     head: Head,
     tail: Bytes,
     next_chunk: u64,
     next_change: u64,
+    next_lsn: Lsn,
     /// What has been read of the list, and not returned.
     bytes: BytesMut,
 }
 
-/// Heads by their timestamps, or chunks by their numbers.
+/// Heads by their LSNs, or chunks by their numbers.
 struct Entries {
     values: BTreeMap<u64, Bytes>,
     /// Entries above this one have not been read. `None`: there are no more.
@@ -70,13 +70,13 @@ struct Entries {
 }
 
 impl TxnDb {
-    /// A reader of the transactions that end above an LSN.
+    /// A reader of the transactions whose `commit_lsn` is at or above an LSN.
     pub fn read_changes(self: &Arc<Self>, database: u32, after: Lsn) -> ChangeReader {
         ChangeReader {
             db: self.clone(),
             database,
             frontier: after,
-            scanned: after.ts(),
+            scanned: after,
             queue: VecDeque::new(),
             is_keeping_up: false,
             idle_scans: 0,
@@ -102,10 +102,10 @@ impl ChangeReader {
                 Some(_) => return Err(malformed()),
             }
             while let Some(whole) = self.queue.pop_front_if(|first| first.emit(&mut events)) {
-                self.frontier = whole.ts.into();
+                self.frontier = whole.commit.end_lsn();
             }
             if self.queue.is_empty() {
-                self.frontier = self.scanned.into();
+                self.frontier = self.scanned;
             }
         }
         Ok(events)
@@ -128,11 +128,13 @@ impl ChangeReader {
             self.db.backend.pause(BATCH_INTERVAL).await;
         }
         self.appended.mark_unchanged();
-        let view = self.db.log_view().await?;
+        let end = self.db.log_end().await?;
+        let view = self.db.view(end.ts).pinned();
         let Entries { values, cut } = self.next_heads(&view).await?;
-        self.queue = values.iter().map(|(ts, value)| Queued::new(Ts(*ts), value)).collect::<Result<_>>()?;
-        self.queue.retain(|queued| queued.head.database == self.database);
-        self.scanned = cut.map_or(view.ts(), Ts).max(self.scanned);
+        self.queue =
+            values.iter().map(|(lsn, value)| Queued::new(Lsn(*lsn), value)).collect::<Result<_>>()?;
+        self.queue.retain(|it| it.head.database == self.database && it.commit.commit_lsn() >= self.frontier);
+        self.scanned = cut.map_or(end.lsn, Lsn).max(self.scanned);
         self.is_keeping_up = cut.is_none() && !values.is_empty();
         self.idle_scans = if values.is_empty() { self.idle_scans.saturating_add(1) } else { 0 };
         Ok(cut.is_none())
@@ -201,21 +203,27 @@ async fn scan(view: &ReadView, span: Span, max_bytes: usize) -> Result<Entries> 
 }
 
 impl Queued {
-    fn new(ts: Ts, value: &Bytes) -> Result<Queued> {
-        let (head, tail) = Head::decode(value)?;
-        let tail = value.slice_ref(tail);
-        Ok(Queued { ts, head, tail, next_chunk: 0, next_change: 0, bytes: BytesMut::new() })
+    fn new(end: Lsn, value: &Bytes) -> Result<Queued> {
+        let (commit, head, tail) = read_head(end, value)?;
+        let (tail, next_lsn) = (value.slice_ref(tail), commit.first_lsn());
+        Ok(Queued { commit, head, tail, next_chunk: 0, next_change: 0, next_lsn, bytes: BytesMut::new() })
     }
 
     /// Appends the events that have been read, and returns whether the commit is among them.
     fn emit(&mut self, events: &mut Vec<ChangeEvent>) -> bool {
-        let commit = LoggedCommit { ts: self.ts, tag: self.head.tag, changes: self.head.changes };
+        let commit = self.commit;
         if self.next_chunk == self.head.chunks {
             self.bytes.extend_from_slice(&std::mem::take(&mut self.tail));
         }
         while let Some(data) = self.take_change() {
             events.extend((self.next_change == 0).then_some(ChangeEvent::Begin(commit)));
-            events.push(ChangeEvent::Change { lsn: Lsn(commit.first_lsn().0 + self.next_change), data });
+            let lsn = self.next_lsn;
+            self.next_lsn = commit.lsn_after(lsn, data.len());
+            debug_assert!(
+                self.next_lsn <= commit.commit_lsn(),
+                "a change lies within its transaction's LSNs"
+            );
+            events.push(ChangeEvent::Change { lsn, data });
             self.next_change += 1;
         }
         let is_whole = self.next_change == commit.changes && self.bytes.is_empty();

@@ -9,10 +9,12 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use parking_lot::RwLock;
-use storage::Ts;
 use storage::engine::Direction;
 
-use super::format::{Head, Shard, find_pending, registered_shard, registrations, registry_start_key};
+use super::Lsn;
+use super::format::{
+    Head, Shard, find_pending, number_at, registered_shard, registrations, registry_start_key,
+};
 use crate::{Error, Key, KvBlock, ReadView, Result, Transaction, TxnDb, TxnOptions};
 
 /// The size of the blocks in which the entries are read.
@@ -27,7 +29,7 @@ impl Transaction {
     pub(super) async fn register_shard(&mut self) -> Result<()> {
         let Some(entry @ (database, shard)) = self.shard_of_head()? else { return Ok(()) };
         if shard != Shard::GLOBAL && !self.db.registered_shards.0.read().contains(&entry) {
-            self.db.put_once(shard.registration(database)).await?;
+            self.db.put_once(shard.registration(database), Bytes::new()).await?;
             self.db.registered_shards.0.write().insert(entry);
         }
         Ok(())
@@ -47,20 +49,21 @@ impl Transaction {
 impl TxnDb {
     /// Starts the registry, unless it has started or an upgrade is under way. A reader that is behind its start needs all shards.
     pub async fn track_log_shards(self: &Arc<Self>) -> Result<()> {
-        match self.format() >= cluster::Format::CURRENT {
-            true => self.put_once(registry_start_key()).await,
-            false => Ok(()),
+        if self.format() < cluster::Format::CURRENT {
+            return Ok(());
         }
+        let start = self.current_lsn().await?;
+        self.put_once(registry_start_key(), Bytes::copy_from_slice(&start.0.to_be_bytes())).await
     }
 
-    /// Gives a key an empty row, unless it has one. The future is boxed because a commit calls it.
-    fn put_once<'a>(self: &'a Arc<Self>, key: Key) -> BoxFuture<'a, Result<()>> {
+    /// Gives a key a row, unless it has one. The future is boxed because a commit calls it.
+    fn put_once<'a>(self: &'a Arc<Self>, key: Key, row: Bytes) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
             if self.read_newest(&key).await?.row.is_some() {
                 return Ok(());
             }
             let mut txn = self.begin(TxnOptions::default());
-            txn.put(key, Bytes::new());
+            txn.put(key, row);
             match txn.commit().await {
                 // The caller's own commit has not been sent.
                 Err(Error::OutcomeUnknown) => Err(Error::LeadershipLost),
@@ -71,9 +74,9 @@ impl TxnDb {
 }
 
 /// The shards beside the global one that may have heads of a database above `after`, as far as the view sees. `None`: any may.
-pub(super) async fn shards_of(view: &ReadView, database: u32, after: Ts) -> Result<Option<Vec<Shard>>> {
-    let start = view.db().read_newest(&registry_start_key()).await?;
-    if start.row.is_none() || after < start.ts {
+pub(super) async fn shards_of(view: &ReadView, database: u32, after: Lsn) -> Result<Option<Vec<Shard>>> {
+    let start = view.db().read_newest(&registry_start_key()).await?.row;
+    if start.map(|row| number_at(&row, 0)).transpose()?.is_none_or(|start| after.0 < start) {
         return Ok(None);
     }
     let mut scan = view.scan(registrations(database), Direction::Forward);

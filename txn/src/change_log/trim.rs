@@ -10,7 +10,7 @@ use storage::{Ts, mvcc};
 use txn_keys::cursor::Cursor;
 
 use super::format::{Shard, number_at, split_chunk_key, trimmed_key};
-use super::{Lsn, shards};
+use super::{LogPosition, Lsn, shards};
 use crate::db::off_thread;
 use crate::{Key, ReadView, Result, TxnDb, TxnOptions};
 
@@ -30,18 +30,33 @@ struct Removal {
 }
 
 impl TxnDb {
-    /// Removes the transactions of all databases that end at or below an LSN. A reader that needs them fails with
+    /// Pairs an LSN with the timestamp of the last transaction that ends at or below it, as far as that is neither trimmed nor
+    /// unavailable.
+    pub async fn log_position(self: &Arc<Self>, lsn: Lsn) -> Result<LogPosition> {
+        let (shards, db) = (shards::available(&self.log_view().await?).await?, self.clone());
+        off_thread(move || {
+            let (snapshot, mut ts) = (db.backend.snapshot(), Ts::ZERO);
+            for heads in shards.into_iter().map(|shard| shard.heads_upto(lsn)) {
+                let last =
+                    Cursor::open(&snapshot, &heads, Direction::Reverse, Ts::MAX, None, ReadMode::Block)?;
+                ts = last.current()?.map_or(ts, |(_, committed, _)| committed.max(ts));
+            }
+            Ok(LogPosition { ts, lsn })
+        })
+        .await
+    }
+
+    /// Removes the transactions of all databases up to a position, which must not lie beyond the end of the log. A reader that needs them fails with
     /// `Error::ChangesTrimmed`. For one caller, at the meta leader. If it removes anything, it starts a compaction.
-    pub async fn trim_changes(self: &Arc<Self>, upto: Lsn) -> Result<()> {
-        let view = self.log_view().await?;
-        let (upto, mut spans) = (upto.ts().min(view.ts()), vec![]);
+    pub async fn trim_changes(self: &Arc<Self>, upto: LogPosition) -> Result<()> {
+        let (view, mut spans) = (self.log_view().await?, vec![]);
         for shard in shards::available(&view).await? {
-            let mut rest = Some(shard.chunks_before(upto));
+            let mut rest = Some(shard.chunks_before(upto.ts));
             while let Some(chunks) = rest {
                 let db = self.clone();
                 let removal = off_thread(move || Removal::find(&db, shard, &chunks, upto)).await?;
                 if !removal.spans.is_empty() || !removal.versions.is_empty() {
-                    self.store_trimmed_lsn(upto.into()).await?;
+                    self.store_trimmed_lsn(upto.lsn).await?;
                 }
                 let removed = Box::pin(self.backend.replicate_by_key(&removal.versions, deletion));
                 let keys = [Key::from(shard.span().lo)];
@@ -53,14 +68,15 @@ impl TxnDb {
         self.erase(spans).await
     }
 
-    /// About how many bytes one replica of the log takes above an LSN, in all databases. Unavailable ranges do not count.
-    pub async fn retained_change_bytes(self: &Arc<Self>, after: Lsn) -> Result<u64> {
+    /// About how many bytes one replica of the log takes above a position, in all databases. Unavailable ranges do not count.
+    pub async fn retained_change_bytes(self: &Arc<Self>, after: LogPosition) -> Result<u64> {
         let (shards, db) = (shards::available(&self.log_view().await?).await?, self.clone());
-        off_thread(move || shards.into_iter().map(|shard| retained(&db, shard, after.ts())).sum()).await
+        off_thread(move || shards.into_iter().map(|shard| retained(&db, shard, after)).sum()).await
     }
 
+    /// A view of all transactions that a reader has seen.
     pub(super) async fn log_view(self: &Arc<Self>) -> Result<ReadView> {
-        Ok(self.view(self.current_lsn().await?.ts()).pinned())
+        Ok(self.view(self.log_end().await?.ts).pinned())
     }
 
     pub(super) async fn trimmed_lsn(self: &Arc<Self>) -> Result<Lsn> {
@@ -79,8 +95,8 @@ impl TxnDb {
 }
 
 impl Removal {
-    fn find(db: &TxnDb, shard: Shard, chunks: &Span, upto: Ts) -> Result<Removal> {
-        let (mut removal, mut cursor) = (Removal::default(), open(db, chunks, upto)?);
+    fn find(db: &TxnDb, shard: Shard, chunks: &Span, upto: LogPosition) -> Result<Removal> {
+        let (mut removal, mut cursor) = (Removal::default(), open(db, chunks, upto.ts)?);
         while let Some((key, ts, _)) = cursor.current()? {
             let ((list, number), mut key) = (split_chunk_key(key)?, key.to_vec());
             if removal.versions.len() >= MAX_DELETIONS {
@@ -96,8 +112,8 @@ impl Removal {
                 removal.spans.push(whole);
             }
         }
-        let heads = shard.heads_upto(upto);
-        removal.spans.extend(open(db, &heads, upto)?.key().is_some().then_some(heads));
+        let heads = shard.heads_upto(upto.lsn);
+        removal.spans.extend(open(db, &heads, Ts::MAX)?.key().is_some().then_some(heads));
         Ok(removal)
     }
 }
@@ -110,13 +126,13 @@ fn deletion(versions: &[&Vec<u8>]) -> WriteBatch {
     batch
 }
 
-/// Chunks count from the first list that has committed above the timestamp.
-fn retained(db: &TxnDb, shard: Shard, after: Ts) -> Result<u64> {
-    let (heads, chunks) = (db.approx_bytes(&shard.heads_after(after))?, shard.chunks_before(Ts::MAX));
+/// Chunks count from the first list that has committed above the position.
+fn retained(db: &TxnDb, shard: Shard, after: LogPosition) -> Result<u64> {
+    let (heads, chunks) = (db.approx_bytes(&shard.heads_after(after.lsn))?, shard.chunks_before(Ts::MAX));
     let mut cursor = open(db, &chunks, Ts::MAX)?;
     while let Some((key, ts, _)) = cursor.current()? {
         let list = shard.chunks(split_chunk_key(key)?.0, 0);
-        if ts > after {
+        if ts > after.ts {
             return Ok(heads + db.approx_bytes(&Span { lo: list.lo, ..chunks })?);
         }
         cursor.skip_to(&list.hi)?;

@@ -165,7 +165,12 @@ pub(super) enum Latching {
 }
 
 /// None of the keys is temporary.
-pub(super) async fn attempt(db: &Arc<TxnDb>, work: Work, tag: TxnTag, latching: Latching) -> Result<Outcome> {
+pub(super) async fn attempt(
+    db: &Arc<TxnDb>,
+    mut work: Work,
+    tag: TxnTag,
+    latching: Latching,
+) -> Result<Outcome> {
     db.await_available(&work.keys).await?;
     db.keep_time().await;
     let Some(mut coordinator) = Coordinator::begin(db, &work.keys)? else { return Ok(Outcome::Moving(work)) };
@@ -183,7 +188,9 @@ pub(super) async fn attempt(db: &Arc<TxnDb>, work: Work, tag: TxnTag, latching: 
         return Ok(Outcome::Busy(work));
     }
 
-    let ts = db.commit_timestamp(&work).await?;
+    let stamp = db.commit_timestamp(&work).await?;
+    let ts = stamp.ts;
+    work.end_lsn = stamp.end_lsn;
     let slot = db.peers.latches.slot((db.peers.epoch(), coordinator.commit)).unwrap_or_else(CommitSlot::new);
     slot.stamp_requested(ts);
     let (spread, writes_nothing) =

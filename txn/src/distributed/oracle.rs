@@ -14,13 +14,14 @@ use storage::engine::Span;
 use tokio::sync::oneshot;
 
 use super::{reads, wire};
+use crate::change_log::{LogPosition, Lsn, LsnDemand, Stamp};
 use crate::commit::Work;
 use crate::injected::Bug;
 use crate::reserved::span_of;
 use crate::{Isolation, Result, TxnDb};
 
 const MAX_BATCH: usize = 1024;
-/// Each commit of a batch gets as many LSNs as the largest. One that needs more than this asks alone.
+/// While LSNs are timestamps, each commit of a batch gets as many as the largest. One that needs more than this asks alone.
 const MAX_BATCHED_LSNS: u64 = 256;
 /// Requests to a meta leader that has never answered faster are not batched: the wait would cost more than it saves.
 const MAX_ROUND_TRIP: Duration = Duration::from_millis(2);
@@ -37,8 +38,8 @@ struct State {
     queue: Vec<Queued>,
 }
 
-/// The spans that a commit wants closed, its reserved LSNs, and where its timestamp goes.
-type Queued = (Vec<Span>, u64, oneshot::Sender<Ts>);
+/// The spans that a commit wants closed, its LSNs, and where its timestamp goes.
+type Queued = (Vec<Span>, Option<LsnDemand>, oneshot::Sender<Stamp>);
 
 /// The turn of the lone request. Its end, or its cancellation, starts the batches.
 struct Turn<'d>(&'d Arc<TxnDb>);
@@ -66,35 +67,33 @@ impl OracleClient {
 
 impl TxnDb {
     /// A timestamp for a commit that holds its latches. The answer usually closes what it has read of the catalog.
-    pub(crate) async fn commit_timestamp(self: &Arc<Self>, work: &Work) -> Result<Ts> {
-        let reserved = work.reserved_lsns()?;
+    pub(crate) async fn commit_timestamp(self: &Arc<Self>, work: &Work) -> Result<Stamp> {
+        let demand = work.lsn_demand()?;
         if !self.peers.is_gateway() {
-            return self.reserved.admit(
-                work.isolation,
-                || work.spans_written(),
-                || self.backend.next_ts_reserving(reserved),
-            );
+            let stamp =
+                self.reserved.admit(work.isolation, || work.spans_written(), || self.next_stamp(demand))?;
+            return self.await_lsn_limit(stamp.end_lsn).await.map(|()| stamp);
         }
-        let ts = self.batched_timestamp(work, reserved).await?;
+        let stamp = self.batched_timestamp(work, demand).await?;
         let is_admitted =
-            work.isolation != Isolation::Serializable || ts > self.peers.oracle.0.lock().reserved_at;
+            work.isolation != Isolation::Serializable || stamp.ts > self.peers.oracle.0.lock().reserved_at;
         if is_admitted || self.participant.injected.has(Bug::ReservedReadsUnchecked) {
-            return Ok(ts);
+            return Ok(stamp);
         }
         let serializable_writes = work.keys.iter().map(|key| wire::bytes(key)).collect();
-        let request = Timestamp { serializable_writes, ..request(&[], 1, reserved) };
+        let request = Timestamp { serializable_writes, ..request(&[], &[demand]) };
         Box::pin(fetch(self, request)).await?.pop().ok_or_else(wire::malformed)
     }
 
-    async fn batched_timestamp(self: &Arc<Self>, work: &Work, reserved: u64) -> Result<Ts> {
+    async fn batched_timestamp(self: &Arc<Self>, work: &Work, demand: Option<LsnDemand>) -> Result<Stamp> {
         let spans = self.unleased_at_meta_leader(work.required.iter().map(|(key, _)| key));
         let (queued, _turn) = {
             let mut state = self.peers.oracle.0.lock();
-            if !state.is_near || reserved > MAX_BATCHED_LSNS {
+            if !state.is_near || demand.is_some_and(|demand| demand.timestamps > MAX_BATCHED_LSNS) {
                 (None, None)
             } else if std::mem::replace(&mut state.is_in_flight, true) {
                 let (sender, queued) = oneshot::channel();
-                state.queue.push((spans.clone(), reserved, sender));
+                state.queue.push((spans.clone(), demand, sender));
                 (Some(queued), None)
             } else {
                 (None, Some(Turn(self)))
@@ -102,55 +101,73 @@ impl TxnDb {
         };
         // When a batch has failed, each of its commits gets the error by a request of its own.
         if let Some(queued) = queued
-            && let Ok(ts) = queued.await
+            && let Ok(stamp) = queued.await
         {
-            return Ok(ts);
+            return Ok(stamp);
         }
-        let ts = self.fetch_timestamp(&spans, reserved).await?;
+        let stamp = self.fetch_timestamp(&spans, demand).await?;
         if self.participant.injected.has(Bug::LateRequestsJoin) {
             std::mem::take(&mut self.peers.oracle.0.lock().queue)
                 .into_iter()
-                .for_each(|(.., late)| _ = late.send(ts));
+                .for_each(|(.., late)| _ = late.send(stamp));
         }
-        Ok(ts)
+        Ok(stamp)
     }
 
     /// At a gateway: a new timestamp. The spans are closed below it if that needs no wait.
-    pub(crate) async fn fetch_timestamp(&self, spans: &[Span], reserved: u64) -> Result<Ts> {
-        fetch(self, request(spans, 1, reserved)).await?.pop().ok_or_else(wire::malformed)
+    pub(crate) async fn fetch_timestamp(&self, spans: &[Span], demand: Option<LsnDemand>) -> Result<Stamp> {
+        fetch(self, request(spans, &[demand])).await?.pop().ok_or_else(wire::malformed)
+    }
+
+    /// `log_end` at a gateway. A meta leader of the previous release answers with a snapshot, which is its LSN.
+    pub(crate) async fn fetch_log_end(&self) -> Result<LogPosition> {
+        self.participant.metrics.remote_requests.add(1);
+        let request = || Kind::Timestamp(Timestamp { is_for_log_end: true, ..Timestamp::default() });
+        let Closed { ts, end_lsns, .. } = self.ask_meta_leader(request).await?;
+        self.observe(Ts(ts));
+        Ok(LogPosition { ts: Ts(ts), lsn: Lsn(end_lsns.first().copied().unwrap_or(ts)) })
     }
 }
 
 async fn send_batches(db: Arc<TxnDb>, first: Vec<Queued>) {
     let mut next = Some(first);
     while let Some(batch) = next {
-        let reserved = batch.iter().map(|(_, reserved, _)| *reserved).max().unwrap_or(0);
+        let demands = Vec::from_iter(batch.iter().map(|(_, demand, _)| *demand));
         let (spans, senders): (Vec<_>, Vec<_>) =
             batch.into_iter().map(|(spans, _, sender)| (spans, sender)).unzip();
         let mut spans = Vec::from_iter(spans.into_iter().flatten());
         spans.sort_unstable_by(|a, b| a.lo.cmp(&b.lo));
         spans.dedup_by(|a, b| txn_keys::index_prefix(&a.lo) == txn_keys::index_prefix(&b.lo));
-        for (ts, sender) in
-            fetch(&db, request(&spans, senders.len(), reserved)).await.into_iter().flatten().zip(senders)
+        for (stamp, sender) in fetch(&db, request(&spans, &demands)).await.into_iter().flatten().zip(senders)
         {
             // The commit may have been cancelled.
-            let _ = sender.send(ts);
+            let _ = sender.send(stamp);
         }
         next = db.peers.oracle.next_batch();
     }
 }
 
-fn request(spans: &[Span], count: usize, reserved_lsns: u64) -> Timestamp {
+/// Asks for one timestamp for each demand.
+fn request(spans: &[Span], demands: &[Option<LsnDemand>]) -> Timestamp {
+    let reserved_lsns = demands.iter().flatten().map(|demand| demand.timestamps).max();
+    let widths = demands.iter().map(|demand| demand.map_or(0, |demand| demand.width));
     Timestamp {
         is_for_commit: true,
         close: wire::put_spans(spans),
-        more: count as u32 - 1,
-        reserved_lsns,
-        serializable_writes: vec![],
+        more: demands.len() as u32 - 1,
+        reserved_lsns: reserved_lsns.unwrap_or(0),
+        lsn_widths: reserved_lsns.map_or(vec![], |_| widths.collect()),
+        ..Timestamp::default()
     }
 }
 
-async fn fetch(db: &TxnDb, request: Timestamp) -> Result<Vec<Ts>> {
+/// The demand of one commit of a request. A gateway of the previous release sends no widths.
+fn demand_at(request: &Timestamp, at: usize) -> Option<LsnDemand> {
+    let (width, timestamps) = (request.lsn_widths.get(at).copied(), request.reserved_lsns);
+    (timestamps > 0 && width != Some(0)).then(|| LsnDemand { width: width.unwrap_or(0), timestamps })
+}
+
+async fn fetch(db: &TxnDb, request: Timestamp) -> Result<Vec<Stamp>> {
     let member = db.peers.member()?;
     let sent = member.mono();
     let closed: Closed = db.ask_meta_leader(|| Kind::Timestamp(request.clone())).await?;
@@ -169,7 +186,9 @@ async fn fetch(db: &TxnDb, request: Timestamp) -> Result<Vec<Ts>> {
         closed.earlier.iter().chain([&closed.ts]).is_sorted_by(|a, b| a < b),
         "each commit of a batch gets a timestamp of its own"
     );
-    Ok(closed.earlier.into_iter().chain([closed.ts]).map(Ts).collect())
+    let mut end_lsns = closed.end_lsns.into_iter();
+    let stamp = |ts| Stamp { ts: Ts(ts), end_lsn: end_lsns.next().filter(|lsn| *lsn > 0).map(Lsn) };
+    Ok(closed.earlier.into_iter().chain([closed.ts]).map(stamp).collect())
 }
 
 /// The meta leader's half of `fetch`. It waits for no commit, since that one might wait for these timestamps.
@@ -178,15 +197,21 @@ pub(super) async fn serve(db: &TxnDb, request: Timestamp) -> Result<Closed> {
         return Err(wire::malformed());
     }
     db.keep_time().await;
-    let next = || db.backend.next_ts_reserving(request.reserved_lsns);
-    let issue = || Ok(((0..request.more).map(|_| Ok(next()?.0)).collect::<Result<_>>()?, next()?));
+    let issue = || (0..=request.more as usize).map(|at| db.next_stamp(demand_at(&request, at))).collect();
     let mut has_reserved_reads = false;
     let writes = || {
         has_reserved_reads = true;
         request.serializable_writes.iter().map(|key| span_of(&wire::key(key))).collect()
     };
-    let (earlier, ts) = db.reserved.admit(Isolation::Serializable, writes, issue)?;
+    let stamps: Vec<Stamp> = db.reserved.admit(Isolation::Serializable, writes, issue)?;
+    let last_lsn = stamps.iter().filter_map(|stamp| stamp.end_lsn).max();
+    db.await_lsn_limit(last_lsn).await?;
+    let end_lsns = stamps.iter().map(|stamp| stamp.end_lsn.map_or(0, |lsn| lsn.0));
+    let end_lsns = last_lsn.map_or(vec![], |_| end_lsns.collect());
+    let (Stamp { ts, .. }, earlier) = stamps.split_last().ok_or_else(wire::malformed)?;
+    let earlier = earlier.iter().map(|stamp| stamp.ts.0).collect();
     let spans = request.close.into_iter().map(wire::span);
     let indexes = spans.filter_map(|span| reads::try_close_here(db, &span, ts.prev())).collect();
-    Ok(Closed { ts: ts.0, earlier, indexes, has_feed: db.participant.taps.is_open(), has_reserved_reads })
+    let has_feed = db.participant.taps.is_open();
+    Ok(Closed { ts: ts.0, earlier, indexes, has_feed, has_reserved_reads, end_lsns })
 }

@@ -337,6 +337,10 @@ fn index_of(span: &Span) -> (&[u8], Span) {
 
 /// The meta leader's half of `snapshot_from_meta_leader`.
 pub(super) async fn snapshot(db: &TxnDb, request: Timestamp) -> Result<Closed> {
+    if request.is_for_log_end {
+        let end = Box::pin(db.log_end()).await?;
+        return Ok(Closed { ts: end.ts.0, end_lsns: vec![end.lsn.0], ..Closed::default() });
+    }
     db.refresh().await?;
     close(db, Close { ts: db.snapshot_ts().0, spans: request.close, is_fresh: false }).await
 }

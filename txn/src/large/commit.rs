@@ -21,7 +21,7 @@ use storage::key::is_unlogged;
 use super::spill::Pipeline;
 use super::spill_area::{Kind, Layout};
 use super::{Large, Phase, record, resolve, spill, validate};
-use crate::change_log::PendingHead;
+use crate::change_log::{LsnDemand, PendingHead, Stamp};
 use crate::commit::validate_reads;
 use crate::distributed::large::{self as gateways, Step};
 use crate::distributed::read_lease;
@@ -42,10 +42,11 @@ pub(crate) fn commit<'a>(txn: &'a mut Transaction) -> BoxFuture<'a, Result<Ts>> 
         let _one_at_a_time = db.participant.large_commit.lock().await;
         validate_writes(txn, &large).await?;
 
-        let ts = stamp(txn, &large, head.as_ref().map_or(Ok(0), PendingHead::reserved_lsns)?).await?;
+        let stamp = stamp(txn, &large, head.as_ref().map(PendingHead::lsn_demand).transpose()?).await?;
+        let ts = stamp.ts;
         validate_required(txn, &large, ts).await?;
         if let Some(head) = head {
-            head.stamp(txn, ts)?;
+            head.stamp(txn, stamp)?;
             spill::spill(txn).await?;
         }
 
@@ -132,7 +133,7 @@ fn check_available(db: &TxnDb, large: &Large) -> Result<()> {
 }
 
 /// The gateways make their readers wait before the timestamp is taken, and get it before this commit waits for any other.
-async fn stamp(txn: &Transaction, large: &Large, reserved_lsns: u64) -> Result<Ts> {
+async fn stamp(txn: &Transaction, large: &Large, demand: Option<LsnDemand>) -> Result<Stamp> {
     let db = &txn.db;
     read_lease::recall_all(db).await;
     db.keep_time().await;
@@ -140,12 +141,11 @@ async fn stamp(txn: &Transaction, large: &Large, reserved_lsns: u64) -> Result<T
         large.set_phase(Phase::Requested(db.snapshot_ts()));
         gateways::share(db, large).await;
     }
-    let next = || db.backend.next_ts_reserving(reserved_lsns);
-    let stamp = || large.slot.stamp_above(|| db.participant.highwater.highest(), next);
-    let ts = db.reserved.admit(txn.options.isolation, || large.spans(), stamp)?;
-    large.set_phase(Phase::Stamped(ts));
+    let issue = || db.stamp_slot(&large.slot, || db.participant.highwater.highest(), demand);
+    let stamp = db.reserved.admit(txn.options.isolation, || large.spans(), issue)?;
+    large.set_phase(Phase::Stamped(stamp.ts));
     gateways::notify(db, large);
-    Ok(ts)
+    db.await_lsn_limit(stamp.end_lsn).await.map(|()| stamp)
 }
 
 /// Step 4, of what is in memory and of what is in the spill area.

@@ -39,8 +39,10 @@ impl Binder<'_> {
     /// Whether a function that came after PostgreSQL 15 competes with those of users. If not, it takes only the calls that
     /// no other function takes.
     pub(super) fn competes(&self, row: &ProcRow) -> bool {
-        self.is_new() && row.since <= self.session.postgres_version()
-            || self.stored_type(SQL_18_KEY).is_some()
+        // A form that adds an optional argument would make the calls of the older form ambiguous.
+        let is_extension = row.defaults > 0 && !Registry::get().procs_named(row.name).is_empty();
+        let is_known = self.is_new() && row.since <= self.session.postgres_version();
+        !is_extension && (is_known || self.stored_type(SQL_18_KEY).is_some())
     }
 }
 

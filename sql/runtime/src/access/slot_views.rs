@@ -89,7 +89,7 @@ fn slot_columns(
         ("two_phase", flag(false)),
         ("conflicting", flag(false)),
         ("invalidation_reason", optional(is_lost.then_some("wal_removed"))),
-        ("failover", flag(true)),
+        ("failover", flag(!slot.declines_failover)),
         ("synced", flag(false)),
     ]
 }

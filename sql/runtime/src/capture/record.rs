@@ -11,7 +11,7 @@ use sql_syntax::words::TriggerEvent;
 use sql_types::types::Datum;
 use sql_types::types::money::lsn;
 use sql_types::{Oid, Result, SqlError, SqlState};
-use txn::{LockObject, TableMode, TxnOptions, WaitPolicy};
+use txn::{LockObject, TableMode, WaitPolicy};
 
 /// The limit of a message's prefix and content together, which is that of a row.
 const MAX_MESSAGE_BYTES: usize = 64 << 20;
@@ -82,13 +82,7 @@ pub async fn emit_message(args: &[Datum], cx: &mut ExecContext<'_>) -> Result<Da
             cx.txn.open(cx.node).spill_if_needed().await.map_err(txn_error)?;
         }
     } else if has_slot(cx) {
-        let mut txn = cx.node.db.begin(TxnOptions::default());
-        txn.start_statement();
-        txn.log_change(cx.info.database.0, None, &entry);
-        txn.spill_if_needed().await.map_err(txn_error)?;
-        if let Some(ts) = txn.commit().await.map_err(txn_error)?.ts {
-            return Ok(lsn(ts.0));
-        }
+        return Ok(lsn(cx.node.db.log_alone(cx.info.database.0, &entry).await.map_err(txn_error)?.0));
     }
     Ok(lsn(cx.node.db.current_lsn().await.map_err(txn_error)?.0))
 }

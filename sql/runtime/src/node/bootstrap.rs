@@ -22,6 +22,7 @@ const MONITOR: (Oid, [Oid; 3]) = (Oid(3373), [Oid(3374), Oid(3375), Oid(3377)]);
 
 /// Writes them in one transaction.
 pub(super) async fn create(db: &Arc<TxnDb>, options: &super::SqlOptions) -> Result<()> {
+    db.start_lsns().await.map_err(txn_error)?;
     let mut txn = db.begin(TxnOptions::default());
     txn.start_statement();
     let mut objects: Vec<Descriptor> = roles()?.into_iter().map(Descriptor::Role).collect();

@@ -22,12 +22,15 @@ const SCAN_BYTES: usize = 1 << 20;
 pub enum Plugin {
     Pgoutput,
     Wal2json,
+    TestDecoding,
 }
 
 impl Plugin {
     pub fn named(name: &str) -> Result<Plugin> {
-        [Plugin::Pgoutput, Plugin::Wal2json].into_iter().find(|it| it.name() == name).ok_or_else(|| {
-            SqlError::not_built(format!("output plugin \"{name}\"")).with_hint("Use pgoutput or wal2json.")
+        let all = [Plugin::Pgoutput, Plugin::Wal2json, Plugin::TestDecoding];
+        all.into_iter().find(|it| it.name() == name).ok_or_else(|| {
+            SqlError::not_built(format!("output plugin \"{name}\""))
+                .with_hint("Use pgoutput, wal2json or test_decoding.")
         })
     }
 
@@ -35,6 +38,7 @@ impl Plugin {
         match self {
             Plugin::Pgoutput => "pgoutput",
             Plugin::Wal2json => "wal2json",
+            Plugin::TestDecoding => "test_decoding",
         }
     }
 
@@ -42,7 +46,7 @@ impl Plugin {
     pub fn capture(self) -> Capture {
         match self {
             Plugin::Pgoutput => Capture::Published,
-            Plugin::Wal2json => Capture::All,
+            Plugin::Wal2json | Plugin::TestDecoding => Capture::All,
         }
     }
 }
@@ -79,8 +83,14 @@ pub struct Slot {
     pub plugin: Plugin,
     pub database: Oid,
     pub persistence: Persistence,
-    /// The LSN at which its creation began. It tells the slot from earlier ones of its name.
+    /// The timestamp at which its creation began. It tells the slot from earlier ones of its name.
     pub created: u64,
+    /// The LSN at that time. `None`: it was the timestamp.
+    #[serde(default)]
+    pub created_lsn: Option<u64>,
+    /// `pg_replication_slots.failover` is false. The slot survives a failover all the same.
+    #[serde(default)]
+    pub declines_failover: bool,
     /// `SqlNode::restore_id` at its creation.
     pub restore_id: i64,
     /// The consumer has all transactions that end at or before this LSN. It is `None` during the creation.
@@ -95,7 +105,7 @@ pub struct Slot {
 impl Slot {
     /// The log is kept from this LSN on.
     pub fn restart_lsn(&self) -> txn::Lsn {
-        txn::Lsn(self.confirmed.unwrap_or(self.created))
+        txn::Lsn(self.confirmed.or(self.created_lsn).unwrap_or(self.created))
     }
 
     /// All versions must agree on the hash, which is 64-bit FNV-1a.
@@ -187,8 +197,9 @@ impl SqlNode {
 
     /// Estimates the bytes of changes and of old definitions that a slot retains.
     pub async fn retained_bytes(&self, slot: &Slot) -> Result<u64> {
-        let changes = self.db.retained_change_bytes(slot.restart_lsn()).await.map_err(txn_error)?;
-        Ok(changes + archive::bytes_since(&self.db, slot.restart_lsn().ts()).await?)
+        let restart = self.db.log_position(slot.restart_lsn()).await.map_err(txn_error)?;
+        let changes = self.db.retained_change_bytes(restart).await.map_err(txn_error)?;
+        Ok(changes + archive::bytes_since(&self.db, restart.ts).await?)
     }
 
     /// A slot that retains more bytes is lost. The limit shrinks when the cluster runs out of disk space.

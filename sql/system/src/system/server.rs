@@ -1,8 +1,9 @@
-//! The server: version, encodings, roles' names; and comments on objects.
+//! The server: version, encodings, roles' names; and comments on objects. `wal` has the position of the log.
+
+mod wal;
 
 use sql_catalog::catalog::{virtual_table, virtual_table_by_oid};
 use sql_functions::args::array;
-use sql_types::types::money::lsn;
 use sql_types::types::{Datum, Encoding};
 use sql_types::{Oid, Result, SqlError, SqlState};
 
@@ -15,10 +16,18 @@ pub(super) const TABLE: Table = &[
     ("getdatabaseencoding", |_, _| Ok(Datum::text("UTF8"))),
     ("oidvectortypes", oidvector_types),
     ("pg_client_encoding", |cx, _| Ok(Datum::text(cx.fmt.client_encoding.name()))),
-    ("pg_control_system", control_system),
-    ("pg_current_wal_flush_lsn", log_position),
-    ("pg_current_wal_insert_lsn", log_position),
-    ("pg_current_wal_lsn", log_position),
+    ("pg_control_checkpoint", wal::control_checkpoint),
+    ("pg_control_system", wal::control_system),
+    ("pg_current_wal_flush_lsn", wal::current_lsn),
+    ("pg_current_wal_insert_lsn", wal::current_lsn),
+    ("pg_current_wal_lsn", wal::current_lsn),
+    ("pg_split_walfile_name", wal::split_file_name),
+    ("pg_walfile_name", wal::file_name),
+    ("pg_walfile_name_offset", wal::file_name_and_offset),
+    ("pg_sync_replication_slots", |_, _| {
+        let message = "replication slots can only be synchronized to a standby server";
+        Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message))
+    }),
     ("pg_get_userbyid", user_by_id),
     ("pg_is_wal_replay_paused", |_, _| {
         Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, "recovery is not in progress")
@@ -66,22 +75,6 @@ pub(super) const BY_OID: &[(u32, SystemFn)] = &[
     (1216, |cx, args| comment::find(&cx.catalog_cx(), oid(args, 0)?, None, int4(args, 1)?)),
     (1993, shared_description),
 ];
-
-fn log_position(cx: &SystemContext<'_>, _: &[Datum]) -> Result<Datum> {
-    let current = || cx.session.node.as_ref().map(|node| node.cluster.log_position());
-    Ok(cx.session.held_lsn().or_else(current).map_or(Datum::Null, lsn))
-}
-
-/// There is no control file, so only `system_identifier` has a value.
-fn control_system(cx: &SystemContext<'_>, _: &[Datum]) -> Result<Datum> {
-    let identifier = cx.session.node.as_ref().and_then(|node| node.system_identifier);
-    Ok(Datum::record(vec![
-        (Oid::INT4, Datum::Null),
-        (Oid::INT4, Datum::Null),
-        (Oid::INT8, identifier.map_or(Datum::Null, Datum::Int8)),
-        (Oid::TIMESTAMPTZ, Datum::Null),
-    ]))
-}
 
 fn encoding_to_char(_: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     Ok(Datum::text(Encoding::numbered(int4(args, 0)?).map_or("", Encoding::name)))
