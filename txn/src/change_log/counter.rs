@@ -6,6 +6,8 @@
 //! No LSN is stored or shown before the meta group has a limit at or above it, and the next leader counts on from that limit. The
 //! wait for the limit needs no latch and no timestamp, so a commit may hold its own meanwhile.
 
+use std::sync::Arc;
+
 use cluster::{Format, keys};
 use parking_lot::Mutex;
 use storage::Ts;
@@ -81,8 +83,14 @@ impl TxnDb {
     }
 
     /// Leaves `last_lsn` room to move. The meta leader calls it periodically.
-    pub async fn renew_lsn_limit(&self) -> Result<()> {
-        let end = self.with_count(|count| Ok(count.map(|count| count.end.lsn)))?;
+    pub async fn renew_lsn_limit(self: &Arc<Self>) -> Result<()> {
+        // A restore brings the trimmed LSN but no limit, and a recovery may have put that LSN above the timestamps.
+        let floor = Lsn(self.trimmed_lsn().await?.0.next_multiple_of(STEP));
+        let raise = |count: &mut Count| {
+            count.end.lsn = count.end.lsn.max(floor);
+            count.end.lsn
+        };
+        let end = self.with_count(|count| Ok(count.map(raise)))?;
         self.await_lsn_limit(end).await
     }
 
