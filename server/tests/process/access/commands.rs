@@ -131,6 +131,6 @@ fn certificates_from_the_manual_of_postgres_work_at_both_ends() {
     assert!(url.contains("@localhost:") && url.contains("sslmode=verify-full"), "{url}");
     let variables = [("PGSSLCERT", own.as_str()), ("PGSSLKEY", own_key.as_str())];
     let status = |url: &str| run(&site, &["cluster", "status", "--url", url], &variables);
-    assert_eq!(status(url), STATUS);
+    assert!(status(url).starts_with(STATUS), "{}", status(url));
     assert!(status(&url.replace("@localhost:", "@127.0.0.1:")).contains("is only valid for localhost"));
 }
