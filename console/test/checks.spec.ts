@@ -181,6 +181,15 @@ test('a slot lags, and is lost', async ({ alone }) => {
   await observer.passes('slot_lags', 'slot_lost');
 });
 
+test('the fallback of an import is not connected', async ({ alone }) => {
+  const [{ admin }, observer] = await alone();
+  const slot = 'phantomdb_import_1_fallback';
+  await admin.sql(`SELECT pg_create_logical_replication_slot('${slot}', 'pgoutput')`);
+  await observer.fails('fallback_stopped', /the fallback of slot \w+ is not connected/);
+  await admin.sql(`SELECT pg_drop_replication_slot('${slot}')`);
+  await observer.passes('fallback_stopped');
+});
+
 test('backups are missing, paused, overdue and failing', async ({ alone }) => {
   const [node, observer] = await alone();
   const { admin, directory } = node;
